@@ -29,6 +29,7 @@ gatehouse_library(ctl
                member_replica member_schema member_snap member_url_lookup member_wal PkgConfig::openssl rapidjson Threads::Threads)
 # changes, export, import and rollback are compiled as a unit of their own.
 set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc offline/backup_keys.cc transfer/bursts.cc
+             transfer/capacity.cc transfer/change_index.cc
              transfer/changes.cc transfer/cluster_changes.cc transfer/cluster_keys.cc transfer/entry_sorter.cc transfer/export.cc
              transfer/guarded_run.cc transfer/import.cc transfer/json_records.cc transfer/key_file.cc transfer/planner.cc
              transfer/saved_base.cc transfer/text_input.cc transfer/value_text.cc)

@@ -55,15 +55,22 @@ Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRe
                                return compare(wanted, existing);
                              });
   };
-  // An interrupted run is recent, and is expected to keep later writes. A conflict has any age.
-  ListPairs audit;
-  if (state.read().conflicts) {
-    audit = [&](const ComparePair& compare) {
-      return compare_revisions({old->read, range, old->revision},
-                               {read_from_cluster(client, kCompactedBaseAdvice), range, 0},
-                               compare);
-    };
-  }
+  // A saved base must not hide a later accident. An interrupted run is recent, so keys that were
+  // created since are expected. A conflict has any age.
+  const SavedBase::Run earlier = state.read();
+  const ListPairs audit = [&](const ComparePair& compare) {
+    if (earlier.base != *base || in.flags.given("if-unchanged-since")) return Status();
+    return compare_revisions({old->read, range, old->revision},
+                             {read_from_cluster(client, kCompactedBaseAdvice), range, 0},
+                             [&](const auto* wanted, const auto* current) {
+                               if (wanted != nullptr || earlier.conflicts)
+                                 return compare(wanted, current);
+                               if (current->mod_revision() > *base)
+                                 in.out.line("keep    " + go_quote(current->key()) +
+                                             ": written since the interrupted run");
+                               return Status();
+                             });
+  };
   CTL_RETURN_IF_FAILED(run_guarded(in, client, state, *base, pairs, audit));
   if (!found && !in.flags.boolean("prefix")) {
     warn_user(

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 
 #include "common/env/file_error.h"
 #include "ctl/cli/invocation.h"
@@ -60,6 +61,12 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
   const char* of_members = std::getenv("ETCD_BACKUP_S3_ENDPOINT");
   if (endpoint.empty() && of_members != nullptr && location.starts_with("s3://"))
     endpoint = of_members;
+  if (std::error_code ignored; std::filesystem::is_regular_file(location, ignored)) {
+    return invalid_argument(go_quote(location) +
+                            " is a file, not a continuous backup. To recover keys from a snapshot, "
+                            "use export --from and import, as in docs/rollback.md#from-a-snapshot");
+  }
+  for (const std::string& warning : backup::target_warnings({location, endpoint})) warn(warning);
   auto target = backup::open_target({location, endpoint}, kS3Attempts);
   GATEHOUSE_RETURN_IF_ERROR(target.status());
   target_ = *std::move(target);

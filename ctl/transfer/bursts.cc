@@ -20,6 +20,7 @@ void extend_burst(Burst& burst, const Burst& next) {
   }
   if (burst.kind != next.kind) burst.kind = Burst::kMixed;
   burst.keys += next.keys;
+  burst.altered_keys += next.altered_keys;
   burst.prefix.resize(common_prefix_size(burst.prefix, next.prefix));
   burst.revisions.last = next.revisions.last;
   burst.last_ms = next.last_ms;
@@ -52,7 +53,8 @@ void BurstFinder::add(const KeyChange& change) {
                            {change.revision(), change.revision()},
                            change.time_ms,
                            change.time_ms,
-                           change.event.prev_kv().mod_revision()});
+                           change.event.prev_kv().mod_revision(),
+                           change.is_rewrite() ? 0U : 1U});
 }
 
 void BurstFinder::end_revision() {
@@ -73,8 +75,8 @@ void BurstFinder::end_burst(size_t kind) {
   Burst burst = std::exchange(open_[kind], {});
   if (burst.keys == 0) return;
   std::vector<Burst>& kept = largest_[kind];
-  const auto place =
-      std::ranges::find_if(kept, [&](const Burst& each) { return each.keys <= burst.keys; });
+  const auto place = std::ranges::find_if(
+      kept, [&](const Burst& each) { return each.altered_keys <= burst.altered_keys; });
   kept.insert(place, std::move(burst));
   if (kept.size() > kBurstsPerKind) kept.pop_back();
 }

@@ -20,6 +20,7 @@ struct Burst {
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;
   int64_t replaced_revision = 0;  // of the latest value that it replaced
+  uint64_t altered_keys = 0;      // without rewrites
   // The most bytes of `prefix` that a change of another kind shares, within the burst's revisions
   // and since its start. -1: there is no such change.
   int64_t shared_within = -1;
@@ -32,7 +33,8 @@ struct Burst {
 class BurstFinder {
  public:
   void add(const KeyChange& change);
-  // The largest bursts of each kind, oldest first. Of equally large ones, the latest are kept.
+  // The largest bursts of each kind, by altered keys, oldest first. Of equally large ones, the
+  // latest are kept.
   std::vector<Burst> finish();
 
  private:

@@ -1,11 +1,13 @@
-// changes: prints past changes, and the commands that undo the largest bursts.
+// changes: prints past changes, and the commands that undo them.
+#include <algorithm>
 #include <cstdio>
+#include <set>
 
 #include "ctl/cli/invocation.h"
 #include "ctl/commands/backup_commands.h"
 #include "ctl/offline/backup_changes.h"
 #include "ctl/offline/backup_keys.h"
-#include "ctl/transfer/bursts.h"
+#include "ctl/transfer/change_index.h"
 #include "ctl/transfer/cluster_changes.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "ctl/transfer/commands.h"
@@ -16,10 +18,6 @@ namespace {
 
 // By Burst::kind.
 constexpr const char* kOperationNames[] = {"create", "update", "delete", "change"};
-
-std::string lease_name(int64_t lease) {
-  return lease == 0 ? "none" : hex16(static_cast<uint64_t>(lease));
-}
 
 void print_change(Output& out, const KeyChange& change) {
   const mvccpb::KeyValue& before = change.event.prev_kv();
@@ -33,12 +31,7 @@ void print_change(Output& out, const KeyChange& change) {
     line += (change.recorded_late ? "<=" : "") + format_backup_time(change.time_ms) + "  ";
   line += kOperationNames[change.operation()];
   line += "  " + (out.hex ? hex_escapes(after.key()) : go_quote(after.key())) + ": " + diff[0];
-  if (update && before.lease() != after.lease()) {
-    line += " (lease " + lease_name(before.lease()) + " -> " + lease_name(after.lease()) + ")";
-  } else if (shown.lease() != 0) {
-    line += " (lease " + lease_name(shown.lease()) + ")";
-  }
-  out.line(line);
+  out.line(line + describe_leases((update ? before : shown).lease(), shown.lease()));
   for (size_t i = 1; i < diff.size(); ++i) out.line("    " + diff[i]);
 }
 
@@ -77,14 +70,12 @@ std::string repeated_flags(const Invocation& in, const std::string& generation) 
   return text;
 }
 
-// With the burst's last revision as its base, the rollback keeps all later writes.
-std::string undo_command(const Invocation& in, const Burst& burst, const std::string& source) {
-  const std::string key =
-      burst.prefix.substr(0, burst.prefix.find('\0'));  // no argument holds a NUL
-  const bool prefix = in.flags.boolean("prefix") && (burst.keys > 1 || key != burst.prefix);
+std::string undo_command(const Invocation& in, const Undo& undo, const std::string& source) {
+  const std::string& key = undo.target;
+  const bool prefix = in.flags.boolean("prefix") && undo.is_prefix;
   const std::string flags = std::string(prefix ? " --prefix" : "") + " --to-revision " +
-                            std::to_string(burst.revisions.first - 1) + " --if-unchanged-since " +
-                            std::to_string(burst.revisions.last) + source;
+                            std::to_string(undo.selected.revisions.first - 1) +
+                            " --if-unchanged-since " + std::to_string(undo.base) + source;
   return shell_word(in.program) + " rollback" +
          (key.starts_with('-') ? flags + " -- " + shell_word(key) : " " + shell_word(key) + flags);
 }
@@ -95,46 +86,121 @@ std::string describe_revisions(RevisionSpan span) {
   return "in revisions " + std::to_string(span.first) + " to " + std::to_string(span.last);
 }
 
-void print_change_summary(Invocation& in, uint64_t changes, RevisionSpan span,
-                          const std::vector<Burst>& bursts, const std::string& source) {
-  if (changes == 0) {
-    in.out.line("No changes " + describe_revisions(span) + "." +
+struct ChangeSummary {
+  uint64_t changes = 0;
+  RevisionSpan span = {};
+  std::string source;        // see repeated_flags()
+  std::vector<Undo> totals;  // empty if the index is incomplete
+  std::vector<Undo> directories;
+  std::vector<Undo> bursts;
+};
+
+bool reverts_others(const Undo& undo) {
+  return !undo.others.empty() || undo.selected.includes_others();
+}
+
+std::string name_keys(const std::vector<std::string_view>& keys, size_t limit) {
+  std::string text;
+  for (size_t i = 0; i < std::min(keys.size(), limit); ++i)
+    text += (i == 0 ? "" : ", ") + go_quote(keys[i]);
+  if (keys.size() > limit)
+    text += " and " + count_of(keys.size() - limit, "more key") + " (see -w json)";
+  return text;
+}
+
+void print_undo(Invocation& in, const ChangeSummary& summary, const Undo& undo) {
+  constexpr size_t kNamedOthers = 20;
+  constexpr size_t kNamedSkipped = 3;
+  const Burst& selected = undo.selected;
+  const bool analyzed = !summary.totals.empty();
+  std::string title = count_of(selected.keys, "key") + " " + kOperationNames[selected.kind] + "d ";
+  if (undo.changes > selected.keys) title += "by " + count_of(undo.changes, "write") + " ";
+  title += describe_revisions(selected.revisions);
+  if (selected.first_ms != 0) title += " (" + format_backup_time(selected.first_ms) + ")";
+  if (analyzed && undo.restores + undo.deletes == 0) {
+    in.out.line(title + (undo.skipped.empty() ? "; now as before those revisions"
+                                              : "; written again since"));
+    if (undo.selected.kind == KeyChange::kDelete && !undo.others.empty())
+      in.out.line("    # Created in between; see --since-revision: " +
+                  name_keys(undo.others, kNamedSkipped));
+    return;
+  }
+  in.out.line(title + (reverts_others(undo)
+                           ? "; the command also reverts other changes in those revisions"
+                           : ""));
+  in.out.line("    " + undo_command(in, undo, summary.source));
+  if (analyzed && undo.is_prefix) {
+    in.out.line("    # Restores " + count_of(undo.restores, "key") + " and deletes " +
+                count_of(undo.deletes, "key") + ". The first change was to " +
+                go_quote(undo.first_key));
+  }
+  if (!undo.others.empty())
+    in.out.line("    # Also reverts other changes to " + name_keys(undo.others, kNamedOthers));
+  if (!undo.skipped.empty())
+    in.out.line("    # Keeps later writes to " + name_keys(undo.skipped, kNamedSkipped));
+}
+
+void print_change_summary(Invocation& in, const ChangeSummary& summary) {
+  if (summary.changes == 0) {
+    in.out.line("No changes " + describe_revisions(summary.span) + "." +
                 (in.flags.boolean("prefix")
                      ? ""
                      : " For all keys that start with this one, add --prefix."));
     return;
   }
   if (!in.flags.boolean("summary")) in.out.line();
-  in.out.line(count_of(changes, "change") + " " + describe_revisions(span) +
-              ". The largest bursts, oldest first, and the commands that undo them:");
-  for (const Burst& burst : bursts) {
-    in.out.line(count_of(burst.keys, "key") + " " + kOperationNames[burst.kind] + "d " +
-                describe_revisions(burst.revisions) +
-                (burst.first_ms == 0 ? "" : " (" + format_backup_time(burst.first_ms) + ")") +
-                (burst.includes_others()
-                     ? "; the command also reverts other changes in those revisions"
-                     : ""));
-    in.out.line("    " + undo_command(in, burst, source));
-  }
+  in.out.line(count_of(summary.changes, "change") + " " + describe_revisions(summary.span) + ".");
+  std::set<std::string> printed;
+  const auto print_section = [&](std::string heading, const std::vector<Undo>& undos) {
+    for (const Undo& undo : undos) {
+      const std::string id = kOperationNames[undo.selected.kind] + undo_command(in, undo, "");
+      if (!printed.insert(id).second) continue;
+      if (!heading.empty()) in.out.line("\n" + std::exchange(heading, {}));
+      print_undo(in, summary, undo);
+    }
+  };
+  print_section("Totals, and the commands that undo them:", summary.totals);
+  print_section("The largest directories. Each command undoes only that part:",
+                summary.directories);
+  print_section("The largest bursts, oldest first. Each command undoes only that part:",
+                summary.bursts);
 }
 
-void print_change_summary_json(Invocation& in, uint64_t changes, RevisionSpan span,
-                               const std::vector<Burst>& bursts, const std::string& source) {
+void print_change_summary_json(Invocation& in, const ChangeSummary& summary) {
   codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  const auto write_keys = [&](const char* name, const std::vector<std::string_view>& keys) {
+    if (keys.empty()) return;
+    json.key(name).begin_array();
+    for (const std::string_view key : keys) {
+      write_bytes_field(json.begin_object(), "key", key);
+      json.end_object();
+    }
+    json.end_array();
+  };
+  const auto write_section = [&](const char* name, const std::vector<Undo>& undos) {
+    json.key(name).begin_array();
+    for (const Undo& undo : undos) {
+      const Burst& selected = undo.selected;
+      json.begin_object().field("operation", kOperationNames[selected.kind]);
+      json.field("keys", selected.keys).field("changes", undo.changes);
+      json.field("first_revision", selected.revisions.first)
+          .field("last_revision", selected.revisions.last);
+      if (selected.first_ms != 0) json.field("time", format_backup_time(selected.first_ms));
+      if (reverts_others(undo)) json.field("undo_reverts_others", true);
+      write_keys("also_reverts", undo.others);
+      write_keys("keeps", undo.skipped);
+      json.field("undo", undo_command(in, undo, summary.source)).end_object();
+    }
+    json.end_array();
+  };
   json.begin_object()
-      .field("changes", changes)
-      .field("first_revision", span.first)
-      .field("last_revision", span.last);
-  json.key("bursts").begin_array();
-  for (const Burst& burst : bursts) {
-    json.begin_object().field("operation", kOperationNames[burst.kind]).field("keys", burst.keys);
-    json.field("first_revision", burst.revisions.first)
-        .field("last_revision", burst.revisions.last);
-    if (burst.first_ms != 0) json.field("time", format_backup_time(burst.first_ms));
-    if (burst.includes_others()) json.field("undo_reverts_others", true);
-    json.field("undo", undo_command(in, burst, source)).end_object();
-  }
-  in.out.line(json.end_array().end_object().take());
+      .field("changes", summary.changes)
+      .field("first_revision", summary.span.first)
+      .field("last_revision", summary.span.last);
+  write_section("bursts", summary.bursts);
+  write_section("totals", summary.totals);
+  write_section("directories", summary.directories);
+  in.out.line(json.end_object().take());
 }
 
 Exit run_changes(Invocation& in) {
@@ -150,10 +216,12 @@ Exit run_changes(Invocation& in) {
 
   const bool lists = !in.flags.boolean("summary");
   BurstFinder bursts;
+  ChangeIndex index;
   uint64_t changes = 0;
   const TakeChange take = [&](const KeyChange& change) {
     ++changes;
     bursts.add(change);
+    index.add(change);
     if (lists) (json ? print_change_json : print_change)(in.out, change);
     return std::ferror(stdout) == 0 ? Status() : unavailable("the list is incomplete");
   };
@@ -164,8 +232,14 @@ Exit run_changes(Invocation& in) {
                                         : read_cluster_changes(in.client(), range, wanted, take);
   if (!span.ok())
     return failed(span.status(), std::ferror(stdout) == 0 ? kExitError : kExitInputOutput);
-  (json ? print_change_summary_json : print_change_summary)(in, changes, *span, bursts.finish(),
-                                                            repeated_flags(in, generation));
+  if (!index.complete())
+    warn_user("there are too many changes for totals; use --since-revision or a longer prefix");
+  ChangeSummary summary{changes, *span, repeated_flags(in, generation), index.totals()};
+  for (const Undo& total : summary.totals) {
+    for (Undo& part : index.directories(total)) summary.directories.push_back(std::move(part));
+  }
+  for (const Burst& burst : bursts.finish()) summary.bursts.push_back(index.undo_of(burst));
+  (json ? print_change_summary_json : print_change_summary)(in, summary);
   return {};
 }
 
@@ -178,7 +252,8 @@ Command changes_command() {
       .summary = "Lists past changes of a key or prefix",
       .details =
           "Lists the changes that the cluster has not compacted, or those in a backup, oldest "
-          "first. A summary shows the largest bursts and the rollback command that undoes each. "
+          "first. A summary shows the totals, their largest parts, and the rollback command that "
+          "undoes each. "
           "This command only reads.",
       .flags = {{"prefix", FlagKind::kBool, "", "list the changes of all keys with this prefix"},
                 {"summary", FlagKind::kBool, "", "print only the summary"},

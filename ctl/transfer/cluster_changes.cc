@@ -95,6 +95,13 @@ Status watch_past_changes(Client& client, const etcdserverpb::RangeRequest& rang
   GATEHOUSE_RETURN_IF_ERROR(server.status());
   const bool gatehouse = etcd::history_of_status(server->SerializeAsString()).has_value();
   const bool progress = gatehouse || reports_watch_progress(server->version());
+  constexpr int64_t kLongHistoryRevisions = 10'000;
+  // A watch has no end, so etcd also reads the revisions after the span.
+  const int64_t revisions = std::max(span.last, server->header().revision()) - span.first + 1;
+  if (!gatehouse && revisions > kLongHistoryRevisions) {
+    warn_user("etcd may stall its writes while it searches " + std::to_string(revisions) +
+              " revisions; use --since-revision to start later");
+  }
   // Every revision changes some key, so a watch of all keys needs no progress reports.
   const etcdserverpb::RangeRequest watched = progress ? range : range_of_key("", true);
   etcdserverpb::WatchRequest request;

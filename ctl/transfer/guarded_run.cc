@@ -65,8 +65,7 @@ Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t
     in.out.line("If this is interrupted, run it again with " + guard);
   }
   in.out.flush();
-  const bool audits = applies && resumes && !in.flags.given("if-unchanged-since");
-  PlanResult result = run_planner(in, client, state, pairs, audits ? audit : ListPairs(), guard);
+  PlanResult result = run_planner(in, client, state, pairs, applies ? audit : ListPairs(), guard);
   in.out.flush();
   if (!applies) return result.exit;
   if (!result.finished && result.may_have_written) {

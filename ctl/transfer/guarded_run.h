@@ -28,8 +28,8 @@ Exit connect_for_planner(Invocation& in, std::unique_ptr<Client>& client);
 Result<int64_t> choose_base(Invocation& in, Client& client, const etcdserverpb::RangeRequest& range,
                             const SavedBase& state, int64_t current);
 
-// Keeps `base` in `state` for as long as a repeated command needs it. A base that came from `state`
-// hides later changes from `pairs`, so the result is then checked with `audit`, if that is set.
+// Keeps `base` in `state` for as long as a repeated command needs it. A past base hides later
+// changes from `pairs`, so the result is checked with `audit`, if that is set.
 Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t base,
                  const ListPairs& pairs, const ListPairs& audit);
 

@@ -1,7 +1,9 @@
 // import: reads and checks the whole file before it passes any key to the planner.
 #include <sys/stat.h>
 
+#include <cctype>
 #include <cerrno>
+#include <set>
 #include <span>
 
 #include "common/codec/crc32c.h"
@@ -39,18 +41,23 @@ class Import {
     const Result<RunningCluster> cluster = describe_running_cluster(client_, range);
     CTL_RETURN_IF_ERROR(cluster.status().with_context("reading " + go_quote(range.key())));
     const SavedBase state("import", cluster->id, cluster->history.id, range, checksum_);
-    const Result<int64_t> base = choose_base(in_, client_, range, state, cluster->revision);
+    // A preview depends only on the arguments and the cluster.
+    Result<int64_t> base = cluster->revision;
+    if (in_.flags.boolean("yes") || in_.flags.given("if-unchanged-since"))
+      base = choose_base(in_, client_, range, state, cluster->revision);
     CTL_RETURN_IF_ERROR(base.status());
     in_.out.line("Changes from revision " + std::to_string(*base) + " to the " +
                  count_of(keys_, "key") + " of " + name_ + ":");
     return run_guarded(in_, client_, state, *base, pairs_at(range, *base),
-                       pairs_at(range, kCurrent));
+                       *base == cluster->revision ? ListPairs() : pairs_at(range, kCurrent));
   }
 
  private:
   using Pair = mvccpb::KeyValue;
 
   static constexpr int64_t kCurrent = 0;
+  static constexpr int kWritingPass = 2;
+  static constexpr size_t kNamedSiblings = 20;
   static constexpr size_t kLookupKeys = 100;
   static constexpr size_t kLookupBytes = size_t{256} << 10;
 
@@ -136,7 +143,7 @@ class Import {
   }
 
   Status for_each_wanted(const std::function<Status(Pair&)>& take) {
-    ProgressBar bar(in_.flags.boolean("yes") ? "importing" : "comparing", keys_, "keys",
+    ProgressBar bar(passes_ == kWritingPass ? "importing" : "comparing", keys_, "keys",
                     ProgressBar::kAlsoInLogs);
     return entries_.for_each([&](FileEntry entry) {
       if (!entry.key.starts_with(source_)) return Status();
@@ -151,14 +158,33 @@ class Import {
 
   ListPairs pairs_at(const etcdserverpb::RangeRequest& range, int64_t revision) {
     return [this, range, revision](const ComparePair& compare) {
+      ++passes_;
       return prunes_ ? compare_range(range, revision, compare) : compare_keys(revision, compare);
     };
+  }
+
+  // For the destination "/prod", the key "/prod-eu/a" belongs to the sibling "/prod-eu/".
+  void note_sibling(const std::string& key, std::set<std::string>& siblings) const {
+    const size_t size = destination_.size();
+    if (size == 0 || std::ispunct(static_cast<unsigned char>(destination_.back())) != 0) return;
+    if (key.size() == size || key[size] == '/' || siblings.size() > kNamedSiblings) return;
+    siblings.insert(key.substr(0, std::min(key.find('/', size), key.size()) + 1));
+  }
+
+  void warn_of_siblings(const std::set<std::string>& siblings) const {
+    std::string names;
+    for (const std::string& name : siblings) names += (names.empty() ? "" : ", ") + go_quote(name);
+    warn_user("the prefix " + go_quote(destination_) +
+              " does not end with a slash, so --prune also deletes keys of " + names +
+              (siblings.size() > kNamedSiblings ? " and possibly more" : ""));
   }
 
   Status compare_range(const etcdserverpb::RangeRequest& range, int64_t base,
                        const ComparePair& compare) {
     uint64_t leased = 0;
+    std::set<std::string> siblings;
     const ComparePair unless_leased = [&](const Pair* wanted, const Pair* existing) {
+      if (wanted == nullptr && existing->lease() == 0) note_sibling(existing->key(), siblings);
       if (wanted != nullptr || existing->lease() == 0) return compare(wanted, existing);
       // Exports omit leased keys by default, so the absence of one proves nothing.
       ++leased;
@@ -169,7 +195,9 @@ class Import {
         [&](const Pair& wanted) { return compare_through(&wanted, existing, unless_leased); }));
     const ProgressBar bar("pruning", 0, "", ProgressBar::kAlsoInLogs);
     GATEHOUSE_RETURN_IF_ERROR(compare_through(nullptr, existing, unless_leased));
-    if (leased > 0 && base != kCurrent) {
+    if (passes_ > 1) return {};
+    if (!siblings.empty()) warn_of_siblings(siblings);
+    if (leased > 0) {
       in_.out.line("Not pruning " + count_of(leased, "key") + " on live leases.");
     }
     return {};
@@ -225,6 +253,7 @@ class Import {
   const std::string name_;
   const bool prunes_;
   EntrySorter entries_;
+  int passes_ = 0;           // of the planner over the keys; the first one writes nothing
   std::string source_;       // the prefix of the selected entries
   std::string destination_;  // replaces source_
   // These describe the selected entries at their destination.
@@ -234,6 +263,11 @@ class Import {
 };
 
 Exit run_import(Invocation& in) {
+  if (in.flags.boolean("exit-code") &&
+      (in.flags.boolean("yes") || in.flags.given("if-unchanged-since"))) {
+    return bad_arguments(
+        "--exit-code compares the file with the current keys; omit --yes and --if-unchanged-since");
+  }
   std::unique_ptr<Client> client;
   CTL_RETURN_IF_FAILED(connect_for_planner(in, client));
   return Import(in, *client).run();
@@ -258,6 +292,8 @@ Command import_command() {
            {"prefix", FlagKind::kString, "",
             "import only keys with this prefix (default: the exported prefix)"},
            {"dest-prefix", FlagKind::kString, "", "replace the prefix with this one"},
+           {"exit-code", FlagKind::kBool, "", "exit with 7 if the preview finds differences"},
+           {"hide-values", FlagKind::kBool, "", "print the keys without their values"},
            kIfUnchangedSinceFlag,
            kDetachExpiredLeasesFlag,
            kKeepLeasedFlag,

@@ -21,6 +21,11 @@ struct KeyChange {
     if (event.type() == mvccpb::Event::DELETE) return kDelete;
     return event.kv().version() == 1 ? kCreate : kUpdate;
   }
+  // Whether it wrote the value and the lease that the key already had.
+  bool is_rewrite() const {
+    return operation() == kUpdate && event.kv().value() == event.prev_kv().value() &&
+           event.kv().lease() == event.prev_kv().lease();
+  }
 };
 
 // Receives changes in the order of their revisions. An error ends the listing.

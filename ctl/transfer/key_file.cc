@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::string_view kExportFormat = "gatehouse-export";
 constexpr int64_t kExportVersion = 1;
+constexpr char kAmbiguousArray[] =
+    "an array is read as the output of consul kv export unless it starts with a \"format\" object";
 
 // Consumes the fields of a record and remembers the first error.
 class RecordFields {
@@ -36,7 +38,9 @@ class RecordFields {
   }
 
   std::string base64(const std::string& name) {
-    Result<std::string> decoded = codec::base64_decode(text(name));
+    std::string encoded = text(name);
+    std::erase_if(encoded, [](char c) { return c == '\n' || c == '\r'; });
+    Result<std::string> decoded = codec::base64_decode(encoded);
     require(decoded.ok(), name, "is not valid base64");
     return decoded.ok() ? *std::move(decoded) : "";
   }
@@ -88,14 +92,20 @@ class KeyFileReader {
   Status read(JsonRecord& record) {
     RecordFields fields(record);
     line_ = record.line;
-    if (record.path == "[]") return read_consul_entry(fields);
+    const bool in_array = record.path == "[]";
+    const bool of_export =
+        file_.prefix || declared_keys_ || fields.has("format") || fields.has("end");
+    if (in_array && (fields.has("flags") || !of_export)) return read_consul_entry(fields);
     if (record.path == ".kvs[]") return read_etcdctl_entry(fields);
     if (record.path == ".header") return {};
-    if (!record.path.empty()) {
+    if (!record.path.empty() && !in_array) {
       return invalid_argument("unexpected object at " + value_excerpt(record.path, false) +
                               "; keys and values must be strings");
     }
     if (fields.has("header") || fields.has("kvs")) return read_etcdctl_response(fields);
+    // A value such as "test" is valid both as text and as base64.
+    if (unmarked_keys_ > 0) return invalid_argument(kAmbiguousArray);
+    has_export_lines_ = true;
     if (fields.has("format")) return read_header(fields);
     if (fields.has("end")) return read_trailer(fields);
     FileEntry entry{fields.bytes("key"), fields.bytes("value")};
@@ -119,6 +129,10 @@ class KeyFileReader {
       file_.warnings.push_back(file_.incomplete);
     }
     if (limited_) file_.warnings.emplace_back("it was written with --limit, and lacks some keys");
+    if (unmarked_keys_ > 0) {
+      file_.warnings.push_back("decoding " + count_of(unmarked_keys_, "value") +
+                               " as base64: " + kAmbiguousArray);
+    }
     if (flagged_keys_ > 0) {
       file_.warnings.push_back("the Consul flags of " + count_of(flagged_keys_, "key") +
                                " are not imported");
@@ -145,13 +159,17 @@ class KeyFileReader {
   }
 
   Status read_consul_entry(RecordFields& fields) {
-    // In another array of keys and values, a value such as "test" would be mistaken for base64.
-    fields.require(fields.has("flags"), "flags",
-                   "is missing; an array must be the output of consul kv export");
-    if (fields.integer<uint64_t>("flags") != 0) ++flagged_keys_;
+    if (!fields.has("flags")) {
+      if (has_export_lines_) return invalid_argument(kAmbiguousArray);
+      ++unmarked_keys_;
+    } else if (fields.integer<uint64_t>("flags") != 0) {
+      ++flagged_keys_;
+    }
     fields.ignore({"namespace", "partition"});
-    return add(fields,
-               {fields.text("key"), fields.is("value", "null") ? "" : fields.base64("value")});
+    FileEntry entry{fields.text("key"), fields.is("value", "null") ? "" : fields.base64("value")};
+    if (const Status status = fields.finish(); !status.ok())
+      return invalid_argument(status.message() + "; " + kAmbiguousArray);
+    return add(fields, std::move(entry));
   }
 
   Status read_etcdctl_entry(RecordFields& fields) {
@@ -186,6 +204,8 @@ class KeyFileReader {
   uint64_t line_ = 1;
   uint64_t keys_ = 0;
   uint64_t flagged_keys_ = 0;
+  uint64_t unmarked_keys_ = 0;  // read as Consul's, although they have no flags
+  bool has_export_lines_ = false;
   std::optional<uint64_t> declared_keys_;
   bool response_has_keys_ = false;
   bool response_has_values_ = false;

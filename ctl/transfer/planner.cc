@@ -6,6 +6,8 @@
 #include <unordered_map>
 
 #include "ctl/client/rpc.h"
+#include "ctl/transfer/capacity.h"
+#include "ctl/transfer/value_text.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {
@@ -13,13 +15,29 @@ namespace {
 
 class Planner {
  public:
-  Planner(Invocation& in, Client& client, const SavedBase& state)
-      : in_(in), client_(client), state_(state), applies_(in.flags.boolean("yes")) {}
+  // A rehearsal is a preview that prints no changes.
+  enum class Mode : uint8_t { kPreview, kRehearse, kApply };
+
+  Planner(Invocation& in, Client& client, const SavedBase& state, Mode mode)
+      : in_(in),
+        client_(client),
+        state_(state),
+        applies_(mode == Mode::kApply),
+        rehearses_(mode == Mode::kRehearse),
+        hides_values_(has_switch("hide-values")) {}
+
+  Status process(const ListPairs& pairs) {
+    GATEHOUSE_RETURN_IF_ERROR(
+        pairs([this](const Pair* wanted, const Pair* base) { return compare(wanted, base); }));
+    GATEHOUSE_RETURN_IF_ERROR(flush());
+    if (applies_) return {};
+    Status status = capacity_.check_request_size(client_);
+    if (status.ok()) status = capacity_.check_quota(client_);
+    return status.with_context("nothing was written");
+  }
 
   PlanResult run(const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
-    Status status =
-        pairs([this](const Pair* wanted, const Pair* base) { return compare(wanted, base); });
-    if (status.ok()) status = flush();
+    Status status = process(pairs);
     if (status.ok() && audit && conflicts_ == 0) {
       status = audit([this](const Pair* wanted, const Pair* now) { return verify(wanted, now); });
     }
@@ -29,6 +47,14 @@ class Planner {
 
  private:
   using Pair = mvccpb::KeyValue;
+
+  bool has_switch(std::string_view name) const {
+    return in_.flags.find(name) != nullptr && in_.flags.boolean(name);
+  }
+
+  void print(const std::string& line) {
+    if (!rehearses_) in_.out.line(line);
+  }
 
   Exit summarize(const std::string& guard) {
     if (expired_ > 0) {
@@ -51,6 +77,7 @@ class Planner {
     } else {
       in_.out.line("Would change " + count(changed_) + ". To apply this, add: --yes " + guard);
     }
+    if (has_switch("exit-code") && changed_ + expired_ > 0) return {kExitDrift};
     if (conflicts_ == 0 || !applies_) return {};
     return {kExitError, "skipped " + count(conflicts_) + " that another client changed"};
   }
@@ -84,7 +111,20 @@ class Planner {
     const std::string_view value = pair.value();
     std::string text = quote(value.substr(0, kShownValueBytes));
     if (value.size() > kShownValueBytes) text += "... (" + humanize_bytes(value.size()) + ")";
-    if (pair.lease() != 0) text += " (lease " + hex16(static_cast<uint64_t>(pair.lease())) + ")";
+    return text + describe_leases(pair.lease(), pair.lease());
+  }
+
+  std::string describe(const Change& change, const Pair* base) const {
+    std::string text = !change.wanted ? "delete  " : base == nullptr ? "create  " : "update  ";
+    text += quote(change.key);
+    if (hides_values_) return text;
+    text += ": ";
+    if (!change.wanted) return text + show(*base);
+    const Pair& wanted = *change.wanted;
+    if (base == nullptr) return text + show(wanted);
+    const std::vector<std::string> diff = diff_values(base->value(), wanted.value(), in_.out.hex);
+    text += diff[0] + describe_leases(base->lease(), wanted.lease());
+    for (size_t i = 1; i < diff.size(); ++i) text += "\n    " + diff[i];
     return text;
   }
 
@@ -104,14 +144,11 @@ class Planner {
     if ((base != nullptr && base->lease() != 0) || (change.wanted && change.wanted->lease() != 0)) {
       ++leased_;
       if (in_.flags.boolean("keep-leased")) {
-        in_.out.line("skip    " + quote(change.key) + ": on a live lease");
+        print("skip    " + quote(change.key) + ": on a live lease");
         return {};
       }
     }
-    change.description = wanted == nullptr ? "delete  " : base == nullptr ? "create  " : "update  ";
-    change.description += quote(change.key) + ": ";
-    if (base != nullptr) change.description += show(*base) + (wanted != nullptr ? " -> " : "");
-    if (wanted != nullptr) change.description += show(*change.wanted);
+    if (!rehearses_) change.description = describe(change, base);
 
     const size_t bytes = 2 * change.key.size() + (wanted != nullptr ? wanted->value().size() : 0);
     if (batch_.size() == kBatchKeys || batch_bytes_ + bytes > kBatchBytes) {
@@ -152,12 +189,12 @@ class Planner {
       return true;
     }
     ++expired_;
-    in_.out.line("skip    " + quote(change.key) + ": its lease no longer exists");
+    print("skip    " + quote(change.key) + ": its lease no longer exists");
     return false;
   }
 
   Status flush() {
-    if (!applies_ && !in_.flags.given("if-unchanged-since")) {
+    if (!applies_ && !rehearses_ && !in_.flags.given("if-unchanged-since")) {
       report(batch_);
     } else if (!batch_.empty()) {
       GATEHOUSE_RETURN_IF_ERROR(commit(batch_));
@@ -169,13 +206,16 @@ class Planner {
 
   void report(std::span<const Change> changes) {
     changed_ += changes.size();
-    for (const Change& change : changes) in_.out.line(change.description);
+    for (const Change& change : changes) {
+      print(change.description);
+      if (!applies_) capacity_.add(change.key, change.wanted ? &*change.wanted : nullptr);
+    }
     in_.out.flush();
   }
 
   void report_conflict(const Change& change) {
     ++conflicts_;
-    in_.out.line("skip    " + quote(change.key) + ": changed by another client");
+    print("skip    " + quote(change.key) + ": changed by another client");
   }
 
   static etcdserverpb::TxnRequest transaction(std::span<const Change> changes) {
@@ -207,6 +247,8 @@ class Planner {
     const bool refused = status.code() == StatusCode::kPermissionDenied ||
                          status.code() == StatusCode::kInvalidArgument;
     may_have_written_ = may_have_written_ || !refused;
+    if (etcd::errors::kNoSpace.matches(status))
+      return {status.code(), status.message() + ". " + kNoSpaceAdvice};
     return status;
   }
 
@@ -308,6 +350,9 @@ class Planner {
   Client& client_;
   const SavedBase& state_;
   const bool applies_;
+  const bool rehearses_;
+  const bool hides_values_;
+  CapacityCheck capacity_;
   std::unordered_map<int64_t, bool> leases_;
   std::vector<Change> batch_;
   size_t batch_bytes_ = 0;
@@ -339,7 +384,14 @@ Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
 
 PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
                        const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
-  return Planner(in, client, state).run(pairs, audit, guard);
+  using Mode = Planner::Mode;
+  const bool applies = in.flags.boolean("yes");
+  if (applies) {
+    const Status status = Planner(in, client, state, Mode::kRehearse).process(pairs);
+    if (!status.ok()) return {failed(status)};
+  }
+  return Planner(in, client, state, applies ? Mode::kApply : Mode::kPreview)
+      .run(pairs, audit, guard);
 }
 
 }  // namespace gatehouse::ctl

@@ -15,13 +15,16 @@ namespace gatehouse::ctl {
 // Takes both states of one key. Null means absent; at most one is null.
 using ComparePair =
     std::function<Status(const mvccpb::KeyValue* wanted, const mvccpb::KeyValue* base)>;
-// Calls `compare` once for each key, and stops at the first error.
+// Calls `compare` once for each key, and stops at the first error. It may be run repeatedly.
 using ListPairs = std::function<Status(const ComparePair& compare)>;
 
 // Compares `wanted` and all keys of `base_keys` that precede it. Call it for each wanted key in
 // ascending order, and finally with null for the rest of `base_keys`.
 Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
                        const ComparePair& compare);
+
+// The exit code of a preview with --exit-code that finds differences.
+inline constexpr int kExitDrift = 7;
 
 struct PlanResult {
   Exit exit;
@@ -31,7 +34,9 @@ struct PlanResult {
 };
 
 // Prints the changes and a summary, and applies them with --yes. `guard` is the flag that repeats
-// the command with the same base revision. Also uses --keep-leased and --detach-expired-leases.
+// the command with the same base revision. Also uses --keep-leased and --detach-expired-leases,
+// and --exit-code and --hide-values if the command has them. Writes nothing unless the whole plan
+// passes a CapacityCheck.
 //
 // If set, `audit` lists the wanted and the current keys after the changes have been applied. Each
 // difference then counts as a conflict, even if the key needed no change at the base revision.

@@ -61,10 +61,12 @@ std::vector<std::string> diff_lines(TextLines before, TextLines after) {
       break;
     }
     const auto [removed, added] = lines_until_match(before.subspan(i), after.subspan(j));
-    const size_t from = removed == 1 && added == 1 ? excerpt_start(before[i], after[j]) : 0;
+    const size_t paired = std::min(removed, added);
     const auto show = [&](const std::string& sign, TextLines lines, size_t first, size_t count) {
       const size_t listed = std::min(count, kShownDiffLines / 2);
       for (size_t at = first; at < first + listed; ++at) {
+        const size_t nth = at - first;
+        const size_t from = nth < paired ? excerpt_start(before[i + nth], after[j + nth]) : 0;
         shown.push_back(sign + std::to_string(at + 1) + ": " +
                         value_excerpt(lines[at], false, from));
       }
@@ -103,6 +105,15 @@ std::string count_of(uint64_t count, const std::string& noun) {
   std::string digits = std::to_string(count);
   for (size_t at = digits.size(); at > 3; at -= 3) digits.insert(at - 3, ",");
   return digits + " " + noun + (count == 1 ? "" : "s");
+}
+
+std::string lease_name(int64_t lease) {
+  return lease == 0 ? "none" : hex16(static_cast<uint64_t>(lease));
+}
+
+std::string describe_leases(int64_t before, int64_t after) {
+  if (before != after) return " (lease " + lease_name(before) + " -> " + lease_name(after) + ")";
+  return after == 0 ? "" : " (lease " + lease_name(after) + ")";
 }
 
 std::string shell_word(std::string_view bytes) {

@@ -19,6 +19,10 @@ void write_bytes_field(codec::JsonWriter& json, const std::string& name, std::st
 // "1 key", "4,012 keys"
 std::string count_of(uint64_t count, const std::string& noun);
 
+std::string lease_name(int64_t lease);
+// "", " (lease A)" or " (lease A -> B)"
+std::string describe_leases(int64_t before, int64_t after);
+
 // One word for bash or zsh. `bytes` contains no NUL.
 std::string shell_word(std::string_view bytes);
 

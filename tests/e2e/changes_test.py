@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """`gatehousectl changes`."""
 
+import concurrent.futures
 import json
 import shutil
 
@@ -77,6 +78,13 @@ class Changes(backup_support.Case):
     def test_etcd_without_reliable_progress(self):
         self.find_and_undo(self.etcd(cluster.ETCD_34))
 
+    def test_warns_of_a_long_history_on_etcd(self):
+        server = self.etcd(cluster.ETCD_34)
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            last = max(pool.map(lambda _: put(server, "app/k"), range(10_001)))
+        self.assertIn("use --since-revision", self.changes(server, "--summary"))
+        self.assertNotIn("Warning", self.changes(server, "--since-revision", last))
+
     def test_undo_of_a_burst_that_a_restored_cluster_never_had(self):
         member, snapshot = self.member(), self.scratch() / "db"
         wait_for_backup(member, put(member, "app/a", "good"))
@@ -84,6 +92,8 @@ class Changes(backup_support.Case):
         wait_for_backup(member, put(member, "app/a", "bad"))
         burst = self.listed(member, f"--from={self.target}")[-1]["bursts"][-1]
         self.assertIn(" is a binary file", self.ctl(member, "export", "app/", snapshot, code=1))
+        for command in ("changes", "rollback"):
+            self.assertIn("use export --from", self.ctl(member, command, "app/a", "--to-revision=2", "--from", snapshot, code=1))
         member.stop()
         shutil.rmtree(member.data_dir)
         self.tool("snapshot", "restore", snapshot, f"--data-dir={member.data_dir}", f"--name={member.name}",

@@ -3,7 +3,9 @@
 
 import gzip
 import json
+import os
 import random
+import re
 import subprocess
 
 from tests.e2e import backup_support, support
@@ -177,6 +179,86 @@ class Export(backup_support.Case):
         for content in (consul, etcdctl, "[]"):
             self.assertIn("complete export", self.load(member, content, "--prune", "--yes", code=3))
         self.assertEqual(values(member), {"c/a/": "", "c/b": "\xff", "e/a/": "", "e/b": "\xff"})
+
+    def test_arrays(self):
+        member = self.member(backup=False)
+        self.assertIn("as base64", self.load(member, json.dumps([{"key": "app/a", "value": "dGVz\r\ndA==\n"}]), "--yes"))
+        self.assertEqual(values(member), {"app/a": "test"})
+        header, entry, end = map(json.loads, self.export(member).splitlines())
+        self.load(member, json.dumps([header, entry, end]), "--prune", "--exit-code")
+        for objects in ([entry, header, end], [header, entry]):
+            self.load(member, json.dumps(objects), "--yes", code=3)
+
+    def test_preview_shows_late_differences_and_siblings(self):
+        member, long = self.member(backup=False), "x" * 200
+        put_all(member, {"app/a": long + "new", "app/b": f"{long}1\n{long}2\n"})
+        text = self.export(member, prefix="app")
+        put_all(member, {"prod/a": long + "old", "prod/b": f"{long}3\n{long}4\n", "prod/extra": ""})
+        preview = self.load(member, text, "--dest-prefix=prod", "--prune")
+        self.assertRegex(preview, '(?s)xold".*xnew".*x3".*x4".*x1".*x2"')
+        self.assertNotIn("Warning", preview)
+        put_all(member, {"prod-eu/a": "", "prod-eu/b": "", "products": ""})
+        for flags in ([], ["--yes"]):
+            self.assertEqual(self.load(member, text, "--dest-prefix=prod", "--prune", *flags).count('of "prod-eu/", "products"\n'), 1)
+
+    def test_oversized_value_writes_nothing(self):
+        servers = [self.members(1, "--max-request-bytes=100000", backup=False)[0] for _ in range(2)]
+        servers[1].argv[0] = str(cluster.server_binary(cluster.ETCD_34))
+        cluster.start_together(*servers)
+        small = "".join(json.dumps({"key": f"a{i}", "value": ""}) for i in range(200))
+        for server in servers:
+            revision = put(server, "z")
+            for size, flags in ((100_000, []), (100_000, ["--yes"]), (3_000_000, [])):
+                output = self.load(server, small + json.dumps({"key": "z", "value": "x" * size}), *flags, code=1)
+                self.assertRegex(output, '"z" .* is too large')
+            fitting = json.dumps({"key": "z", "value": "x" * 99_970})
+            self.load(server, fitting)
+            self.assertEqual(put(server, "z"), revision + 1)
+            self.load(server, fitting, "--yes")
+
+    def test_a_past_revision_hides_no_difference(self):
+        member = self.member(backup=False)
+        previewed = put(member, "app/a", "file")
+        text = self.export(member)
+        put(member, "app/a", "other")
+        self.load(member, text, "--yes", "--if-unchanged-since", previewed, code=1)
+        self.load(member, text, "--exit-code", code=7)
+        self.load(member, text, "--exit-code", "--if-unchanged-since", previewed, code=128)
+
+    def test_configuration_in_git_as_printed(self):
+        member, work = self.member(backup=False), self.scratch()
+        section = (cluster.ROOT / "docs/export.md").read_text().partition("## Configuration in Git")[2]
+        start, script = re.findall(r"```sh ignore\n(.*?)```", section, re.DOTALL)
+        (work / "sync.sh").write_text(script)
+        environment = {"PATH": f"{program('gatehousectl').resolve().parent}:{os.environ['PATH']}", "HOME": str(self.scratch()),
+                       "ETCDCTL_ENDPOINTS": member.endpoint, "ETCDCTL_DIAL_TIMEOUT": "20s", "ETCDCTL_COMMAND_TIMEOUT": "20s"}
+
+        def shell(line, code=0):
+            done = subprocess.run(["sh", "-ec", line], cwd=work, env=environment, capture_output=True, text=True, timeout=120, check=False)
+            self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+            self.assertNotIn("secret", done.stdout + done.stderr)
+
+        def merge(ours, theirs, code=0):
+            shell(f"git checkout -B side; sed -i '{theirs}' app.jsonl; git commit -am theirs; git checkout main; "
+                  f"sed -i '{ours}' app.jsonl; git commit -am ours; git merge --no-edit side", code)
+
+        wanted = {f"/app/{name}": "secret" for name in "bcde"}
+        put_all(member, wanted)
+        shell(start + "git init -b main; git config user.name test; git config user.email test@example.com; git add .; git commit -m start")
+        shell("sh sync.sh check; sh sync.sh apply")
+        merge('1i{"key":"/app/a","value":"secret"}', '$a{"key":"/app/f","value":"secret"}')
+        put_all(member, {"/app/b": "secret drift", "/app/stray": "secret"})
+        shell("sh sync.sh check", 7)
+        shell("sh sync.sh apply; sh sync.sh check")
+        wanted |= {"/app/a": "secret", "/app/f": "secret"}
+        self.assertEqual(values(member), wanted)
+        merge('1i{"key":"/app/x","value":"secret 1"}', '$a{"key":"/app/x","value":"secret 2"}')
+        shell("sh sync.sh apply", 3)
+        shell("git reset --hard HEAD~2")
+        merge("1s/secret/secret 1/", "1s/secret/secret 2/", code=1)
+        shell("sh sync.sh apply", 3)
+        shell(": > app.jsonl; sh sync.sh apply", 1)
+        self.assertEqual(values(member), wanted)
 
     def test_leases(self):
         member = self.member(backup=False)

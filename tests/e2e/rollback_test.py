@@ -129,6 +129,29 @@ class Rollback(backup_support.Case):
         self.assertIn("Skipped 2 keys on live leases", self.rollback(member, old, "--yes", "--keep-leased"))
         self.assertEqual(values(member), {"app/held": "v"})
 
+    def test_an_interrupted_run_does_not_hide_another_accident(self):
+        member = self.member(backup=False)
+        old = put_all(member, {"app/a": "x" * 2000, "app/b": "old"})
+        put(member, "app/a", "bad")
+        self.assertIn("incomplete", self.rollback(member, old, "--yes", "--max-request-bytes=1000", code=1))
+        put(member, "app/b", "bad")
+        self.assertIn('skip    "app/b"', self.rollback(member, old, "--yes", code=1))
+
+    def test_rollback_that_exceeds_the_quota(self):
+        member, file = self.member("--quota-backend-bytes=8000000", backup=False), self.scratch() / "keys"
+        wanted = {f"app/{i}": "x" * 2500 for i in range(1200)}  # each takes 4 KiB
+        old = put_all(member, wanted)
+        self.ctl(member, "del", "app/", "--prefix")
+        self.ctl(member, "defrag")  # commits, so that the reported size is current
+        for flags in ([], ["--yes"]):
+            self.assertIn("does not fit", self.rollback(member, old, *flags, code=1))
+        self.assertEqual((pairs(member), self.ctl(member, "alarm", "list")), ([], ""))
+        self.ctl(member, "export", "app/", file, "--to-revision", old)
+        self.ctl(member, "compaction", old + 1, "--physical")
+        self.ctl(member, "defrag")
+        self.ctl(member, "import", file, "--prune", "--yes")
+        self.assertTrue(values(member) == wanted)
+
     def test_abandoned_run(self):
         member = self.member("--max-request-bytes=4000000", backup=False)
         old = put_all(member, {"app/a": "old", "app/b": "x" * (3 << 20)})
