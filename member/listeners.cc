@@ -9,6 +9,7 @@
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
 #include "common/tls/files.h"
+#include "common/tls/trust.h"
 #include "member/settings.h"
 
 namespace gatehouse::member {
@@ -24,6 +25,23 @@ std::vector<std::string> authorities_of(const tls::ReloadingContext* context) {
     if (text.ok()) return tls::der_blocks(*text, "CERTIFICATE");
   }
   return {};
+}
+
+void add_trust_metrics(metrics::Registry& registry, const std::string& use,
+                       const tls::ReloadingContext* context) {
+  if (context == nullptr) return;
+  const auto add = [&](const std::string& kind, auto summarize) {
+    const metrics::Labels labels = {{"use", use}, {"kind", kind}};
+    registry.computed_gauge(
+        "gatehouse_tls_trust_entries", "CAs or revoked certificates that a port has loaded.",
+        [=] { return static_cast<double>(summarize(*context->current()).entries); }, labels);
+    registry.computed_gauge(
+        "gatehouse_tls_trust_checksum",
+        "Checksum of a port's CAs or revoked certificates, for comparing members.",
+        [=] { return static_cast<double>(summarize(*context->current()).checksum); }, labels);
+  };
+  add("ca", tls::summarize_authorities);
+  add("crl", tls::summarize_revocations);
 }
 
 }  // namespace
@@ -56,6 +74,8 @@ void TlsContexts::add_metrics(metrics::Registry& registry) const {
   tls::add_file_metrics(registry, "client", client.get());
   tls::add_file_metrics(registry, "peer", peer.get());
   tls::add_file_metrics(registry, "peer-dial", dialing.get());
+  add_trust_metrics(registry, "client", client.get());
+  add_trust_metrics(registry, "peer", peer.get());
   registry.computed_gauge(
       "gatehouse_tls_shared_ca",
       "1 if the peer port trusts a CA of the client port and does not check certificate names.",

@@ -48,6 +48,22 @@ membership::HistoryFile history_file(env::FileSystem& files, const Options& opti
   return {files, env::join_path(options.data_dir, "member")};
 }
 
+// Peers dial the stored URLs, whatever the flags say.
+void warn_of_changed_peer_scheme(const Options& options, const membership::Members& members,
+                                 uint64_t id, const log::Logger& logger) {
+  const auto self = members.by_id.find(id);
+  if (self == members.by_id.end()) return;
+  for (const std::string& stored : self->second.peer_urls) {
+    const bool secure = stored.starts_with("https:") || stored.starts_with("unixs:");
+    const auto matches = [secure](const Url& url) { return url.tls() == secure; };
+    if (std::ranges::any_of(options.listen_peer_urls, matches)) continue;
+    LOG_WARN(logger,
+             "the stored peer URL and --listen-peer-urls disagree about TLS; if peers cannot "
+             "connect, restart with the previous TLS settings",
+             {"stored-peer-url", stored});
+  }
+}
+
 }  // namespace
 
 void StateMachine::observe(replica::StorageOptions& with) {
@@ -140,6 +156,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
       membership::check_not_newer("storage", storage.storage_version, kEtcdVersion));
   membership::align_storage_version(storage.backend->writer(), *cluster->members());
   replica::set_configuration(storage, *cluster->members());
+  warn_of_changed_peer_scheme(options_, *cluster->members(), storage.identity.node_id, logger_);
   uint64_t term_before_force = 0;
   if (options_.force_new_cluster && !storage.first_start) {
     term_before_force =

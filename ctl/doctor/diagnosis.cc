@@ -6,6 +6,7 @@
 
 #include "ctl/doctor/exposure.h"
 #include "ctl/doctor/sides.h"
+#include "ctl/doctor/trust.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -54,6 +55,26 @@ std::string peer_url_list(const SurveyedMember& member) {
   return list;
 }
 
+// Members whose peer TLS was switched on or off cannot reach each other, but need no restore.
+std::string lost_quorum_remedy(const std::vector<SurveyedMember>& members) {
+  for (const SurveyedMember& member : members) {
+    const bool reports_tls = member.metrics.value("gatehouse_tls_shared_ca").has_value();
+    if (!reports_tls || member.peer_urls.empty()) continue;
+    const bool secure =
+        std::ranges::any_of(member.metrics.samples("gatehouse_tls_last_reload_successful"),
+                            [](const auto& file) { return file.label("use") == "peer"; });
+    const auto differs = [secure](const std::string& url) {
+      return url.starts_with(secure ? "http:" : "https:");
+    };
+    if (!std::ranges::all_of(member.peer_urls, differs)) continue;
+    return member.name + " listens for peers " + (secure ? "with" : "without") +
+           " TLS, but its stored peer URL is " + peer_url_list(member) +
+           ". Start all members with their previous TLS settings. With Helm, uninstall, which "
+           "keeps the data, and install with the previous tls.enabled";
+  }
+  return kRestoreQuorum;
+}
+
 class Diagnosis {
  public:
   explicit Diagnosis(const Survey& survey) : survey_(survey), members_(survey.members) {}
@@ -73,6 +94,7 @@ class Diagnosis {
       check_alerts();
     }
     check_certificates(now_unix_s);
+    for (Finding& finding : diagnose_trust(survey_)) findings_.push_back(std::move(finding));
     for (Finding& finding : diagnose_exposure(survey_)) findings_.push_back(std::move(finding));
     return std::move(findings_);
   }
@@ -92,7 +114,7 @@ class Diagnosis {
 
   // A restore or a force loses writes, so a known cause is repaired first.
   std::string quorum_remedy() const {
-    return survey_.has_stopped_member() ? kSeeCondition : kRestoreQuorum;
+    return survey_.has_stopped_member() ? kSeeCondition : lost_quorum_remedy(members_);
   }
 
   std::string silent_member_remedy(const SurveyedMember& member) const {

@@ -34,6 +34,8 @@ COMPUTED_LABELS = {
     "gatehouse_proxy_cache_serving": ("prefix",),
     "gatehouse_tls_expiry_timestamp_seconds": ("use", "kind", "file"),
     "gatehouse_tls_last_reload_successful": ("use", "kind", "file"),
+    "gatehouse_tls_trust_checksum": ("use", "kind"),
+    "gatehouse_tls_trust_entries": ("use", "kind"),
 }
 REST_PREFIXES = {"member": "gatehouse_rest", "proxy": "gatehouse_proxy_rest"}
 METRIC_SECTIONS = {"member": "Member", "proxy": "Proxy", "common": "Member and proxy", "layer4": "Layer-4 gateway"}

@@ -23,7 +23,7 @@ INFORMATIONAL = {
     "proxy_client_connections", "proxy_mirrors_by_use", "proxy_rest_requests_in_flight", "proxy_service_changed_timestamp_seconds",
     "proxy_services_unavailable", "proxy_upstream_requests_in_flight", "proxy_upstream_watches", "proxy_watchers", "backup_enabled",
     "build_info",
-    "auth_enabled", "tls_shared_ca",  # configuration, which doctor reports
+    "auth_enabled", "tls_shared_ca", "tls_trust_checksum", "tls_trust_entries",  # configuration, which doctor reports
     "backup_snapshot_consecutive_failures",  # for doctor; the alert uses the counter of failures
     "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms
     "proxy_service_lost_instances",  # repeats proxy_host_lost_instances

@@ -161,6 +161,24 @@ class Procedures(SetupCase):
         self.apply([FIRST])
         wait_for(lambda: not self.admits(2379, "client-app"), "the revocation of the old certificate")
 
+    def test_doctor_finds_a_host_that_missed_a_bundle(self) -> None:
+        def miss_one(difference: str) -> None:
+            self.apply(HOSTS[:2])
+            self.eventually(f"cluster/ctl doctor --skip-hashes | grep -E '^problem +trust.*{difference} on member-3(;|$)'", "different")
+            self.apply(HOSTS[2:])
+            self.eventually("cluster/ctl doctor --skip-hashes", "the same CAs and revocations on the 3 members")
+
+        self.bundles()
+        self.apply(HOSTS)
+        self.sh("gatehouse-setup --init cluster; gatehousectl cert issue client app --dir cluster/pki\n"
+                "gatehousectl cert revoke client-app --dir cluster/pki; gatehouse-setup --bundles cluster")
+        miss_one("client revocations: 0")
+        for step in ("trust", "switch"):
+            self.rotate(step)
+            self.apply(HOSTS)
+        self.rotate("finish")
+        miss_one("client CAs: .*2")
+
     def check_empty_host_cannot_join(self) -> None:
         self.sh(f"rm -r {EXTRA}/data {EXTRA}/*.log; gatehouse-setup --install before/{EXTRA}.tar; systemctl start gatehouse-member", host=EXTRA)
         serial = self.sh(f"openssl x509 -noout -serial -in {EXTRA}/gatehouse/tls/peer.crt").strip()[-20:].lower()
