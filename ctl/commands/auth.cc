@@ -1,3 +1,9 @@
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <thread>
+
+#include "common/base/prefix.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
@@ -30,19 +36,145 @@ Exit give_root_its_role(Client& client) {
   return {};
 }
 
+Exit enable_authentication(Client& client) {
+  pb::AuthEnableResponse response;
+  Status status = client.call(rpc::kAuthEnable, {}, &response);
+  if (etcd::errors::kNoRootRole.matches(status)) {
+    CTL_RETURN_IF_FAILED(give_root_its_role(client));
+    status = client.call(rpc::kAuthEnable, {}, &response);
+  }
+  CTL_RETURN_IF_ERROR(status);
+  return {};
+}
+
+constexpr char kProxyRole[] = "proxy";
+
+template <typename Request, typename Response>
+Status call_for_status(Client& client, const Method<Request, Response>& method,
+                       const Request& request) {
+  Response response;
+  return client.call(method, request, &response);
+}
+
+Status await_auth_status(Client& client, pb::AuthStatusResponse& response) {
+  while (true) {
+    Status status = client.call(rpc::kAuthStatus, {}, &response);
+    if (status.ok() || !client.recover(status)) return status;
+    warn_user("waiting for the members: " + status.message());
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+}
+
+// Without a password, nobody can log in as root through a proxy.
+Status ensure_root_user(Client& client) {
+  pb::AuthUserAddRequest add;
+  add.set_name("root");
+  add.mutable_options()->set_no_password(true);
+  Status status = call_for_status(client, rpc::kUserAdd, add);
+  if (!etcd::errors::kUserExists.matches(status)) return status;
+  warn_user(
+      "the user root already existed and was kept. If it has a password, that password gives root "
+      "access, also through the proxies");
+  return Status();
+}
+
+// A restored cluster can have this user with another password.
+Status ensure_user(Client& client, const pb::AuthenticateRequest& login) {
+  pb::AuthUserAddRequest add;
+  add.set_name(login.name());
+  add.set_password(login.password());
+  add.mutable_options()->set_no_password(false);
+  Status status = call_for_status(client, rpc::kUserAdd, add);
+  if (!etcd::errors::kUserExists.matches(status)) return status;
+  pb::AuthUserChangePasswordRequest change;
+  change.set_name(login.name());
+  change.set_password(login.password());
+  return call_for_status(client, rpc::kUserChangePassword, change);
+}
+
+Status grant_proxy_role(Client& client, const std::string& user) {
+  pb::AuthRoleAddRequest add;
+  add.set_name(kProxyRole);
+  Status status = call_for_status(client, rpc::kRoleAdd, add);
+  if (!status.ok() && !etcd::errors::kRoleExists.matches(status)) return status;
+  for (const char* prefix : {"/skydns/", "/skydns-status/", "/skydns-hosts/"}) {
+    pb::AuthRoleGrantPermissionRequest permit;
+    permit.set_name(kProxyRole);
+    permit.mutable_perm()->set_permtype(authpb::Permission::READWRITE);
+    permit.mutable_perm()->set_key(prefix);
+    permit.mutable_perm()->set_range_end(prefix_end(prefix));
+    GATEHOUSE_RETURN_IF_ERROR(call_for_status(client, rpc::kRoleGrantPermission, permit));
+  }
+  pb::AuthUserGrantRoleRequest grant;
+  grant.set_user(user);
+  grant.set_role(kProxyRole);
+  return call_for_status(client, rpc::kUserGrantRole, grant);
+}
+
+Result<bool> has_proxy_role(Client& client, const std::string& user) {
+  pb::AuthUserGetRequest request;
+  request.set_name(user);
+  pb::AuthUserGetResponse response;
+  Status status = client.call(rpc::kUserGet, request, &response);
+  if (!status.ok() && !etcd::errors::kUserNotFound.matches(status)) return status;
+  return std::count(response.roles().begin(), response.roles().end(), kProxyRole) > 0;
+}
+
+Exit read_proxy_login(const Invocation& in, pb::AuthenticateRequest& login) {
+  if (in.words.size() != 1 || in.words[0].empty() || in.words[0] == "root") {
+    return bad_arguments("auth init requires the name of the proxies' user, which cannot be root");
+  }
+  const char* password = std::getenv("GATEHOUSE_PROXY_PASSWORD");
+  login.set_name(in.words[0]);
+  login.set_password(password != nullptr ? password : "");
+  if (login.password().empty() || login.password().find_first_of(" \t\r\n") != std::string::npos) {
+    return bad_arguments("GATEHOUSE_PROXY_PASSWORD is empty, or has a space or a line break");
+  }
+  return {};
+}
+
+bool has_root_certificate(const Credentials& tls) {
+  return tls.own != nullptr && tls.own->identity->certificates.front().names.common_name == "root";
+}
+
 }  // namespace
 
 Exit run_auth_enable(Invocation& in) {
   CTL_RETURN_IF_FAILED(no_words(in, "enable"));
   CTL_RETURN_IF_FAILED(in.connect());
-  pb::AuthEnableResponse response;
-  Status status = in.client().call(rpc::kAuthEnable, {}, &response);
-  if (etcd::errors::kNoRootRole.matches(status)) {
-    CTL_RETURN_IF_FAILED(give_root_its_role(in.client()));
-    status = in.client().call(rpc::kAuthEnable, {}, &response);
-  }
-  CTL_RETURN_IF_ERROR(status);
+  CTL_RETURN_IF_FAILED(enable_authentication(in.client()));
   in.out.line("Authentication Enabled");
+  return {};
+}
+
+// Authentication is enabled last, so an interrupted run can be repeated.
+Exit run_auth_init(Invocation& in) {
+  pb::AuthenticateRequest login;
+  CTL_RETURN_IF_FAILED(read_proxy_login(in, login));
+  CTL_RETURN_IF_FAILED(in.connect());
+  Client& client = in.client();
+  if (!has_root_certificate(client.options().tls)) {
+    return bad_arguments(
+        "auth init requires a --cert with the common name root, because root gets no password");
+  }
+  pb::AuthStatusResponse state;
+  CTL_RETURN_IF_ERROR(await_auth_status(client, state));
+  const Result<bool> has_role = has_proxy_role(client, login.name());
+  CTL_RETURN_IF_ERROR(has_role.status());
+  if (state.enabled() && *has_role && call_for_status(client, rpc::kAuthenticate, login).ok()) {
+    in.out.line("authentication is already enabled; users and roles were not changed");
+    return {};
+  }
+  CTL_RETURN_IF_ERROR(ensure_root_user(client));
+  CTL_RETURN_IF_ERROR(ensure_user(client, login));
+  // Once it is granted, the role is complete and belongs to the operator.
+  if (!*has_role) CTL_RETURN_IF_ERROR(grant_proxy_role(client, login.name()));
+  CTL_RETURN_IF_FAILED(enable_authentication(client));
+  // A user that was created with --no-password ignores a new one.
+  const Status verified = call_for_status(client, rpc::kAuthenticate, login);
+  if (!verified.ok())
+    return failed(verified.with_context("the user " + login.name() + " cannot log in"));
+  in.out.line("created the users root and " + login.name() + ", and enabled authentication");
   return {};
 }
 

@@ -59,6 +59,7 @@ Exit run_elect(Invocation& in);
 // auth.cc, user.cc, role.cc
 Exit run_auth_enable(Invocation& in);
 Exit run_auth_disable(Invocation& in);
+Exit run_auth_init(Invocation& in);
 Exit run_auth_status(Invocation& in);
 Exit run_user_add(Invocation& in);
 Exit run_user_delete(Invocation& in);

@@ -100,13 +100,20 @@ std::vector<Command> authentication_commands() {
   return {
       {.name = "auth",
        .summary = "Enables or disables authentication",
-       .commands = {{.name = "disable",
-                     .summary = "Disables authentication",
-                     .run = run_auth_disable},
-                    {.name = "enable", .summary = "Enables authentication", .run = run_auth_enable},
-                    {.name = "status",
-                     .summary = "Shows whether authentication is enabled",
-                     .run = run_auth_status}}},
+       .commands =
+           {{.name = "disable", .summary = "Disables authentication", .run = run_auth_disable},
+            {.name = "enable", .summary = "Enables authentication", .run = run_auth_enable},
+            {.name = "init",
+             .arguments = "<proxy user>",
+             .summary = "Creates root and the proxies' user, and enables authentication",
+             .details = "Waits for the cluster, creates root and the proxies' user, and enables "
+                        "authentication. A new root has no password, so connect with root's "
+                        "certificate. The proxies' user gets the role proxy and the password in "
+                        "GATEHOUSE_PROXY_PASSWORD. The command can be repeated.",
+             .run = run_auth_init},
+            {.name = "status",
+             .summary = "Shows whether authentication is enabled",
+             .run = run_auth_status}}},
       role_commands(),
       user_commands(),
   };

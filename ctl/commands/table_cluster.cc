@@ -73,6 +73,7 @@ Command snapshot_commands() {
           {.name = "restore",
            .arguments = "<filename> --data-dir <directory> [options]",
            .summary = "Restores a snapshot into a new data directory",
+           .details = "Restores a snapshot into a new data directory. The file name - means stdin.",
            .flags = {{"data-dir", kString, "", "data directory to create (default: <name>.etcd)"},
                      {"wal-dir", kString, "", "WAL directory (default: inside the data directory)"},
                      {"name", kString, "default", "the member's name"},

@@ -3,6 +3,7 @@
 #include "ctl/offline/restore.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <filesystem>
 #include <optional>
 #include <span>
@@ -344,6 +345,23 @@ void warn_of_ignored_log(const std::string& source) {
            JsonObject().text("path", source));
 }
 
+// Checking and unpacking a snapshot need random access, so the input is saved first.
+Status copy_database_from_stdin(env::FileSystem& files, const std::string& to, bool check_hash) {
+  const std::string saved = to + ".stdin";
+  const auto file = files.open(saved, env::OpenMode::kCreateExclusive);
+  GATEHOUSE_RETURN_IF_ERROR(file.status());
+  std::string buffer(size_t{1} << 20, '\0');
+  uint64_t offset = 0;
+  while (const size_t size = std::fread(buffer.data(), 1, buffer.size(), stdin)) {
+    GATEHOUSE_RETURN_IF_ERROR((*file)->write_at(offset, std::string_view(buffer).substr(0, size)));
+    offset += size;
+  }
+  if (offset == 0 || std::ferror(stdin) != 0)
+    return invalid_argument("cannot read a snapshot from stdin");
+  GATEHOUSE_RETURN_IF_ERROR(copy_database(files, saved, to, check_hash));
+  return files.remove_file(saved);
+}
+
 void log_members(const Plan& plan) {
   for (const Member& member : plan.members) {
     std::string urls;
@@ -391,8 +409,9 @@ Exit run_snapshot_restore(Invocation& in) {
   return restore_directory(in, [&](const std::string& path, RestoreChanges& changes) {
     changes.bump = bump;
     env::DiskFileSystem files;
-    CTL_RETURN_IF_ERROR(
-        copy_database(files, in.words[0], path, !in.flags.boolean("skip-hash-check")));
+    const bool check_hash = !in.flags.boolean("skip-hash-check");
+    CTL_RETURN_IF_ERROR(in.words[0] == "-" ? copy_database_from_stdin(files, path, check_hash)
+                                           : copy_database(files, in.words[0], path, check_hash));
     const Result<etcd::History> parent = read_snapshot_history(files, path);
     if (!parent.ok()) CTL_RETURN_IF_ERROR(parent.status().with_context(in.words[0]));
     warn_of_ignored_log(in.words[0]);

@@ -24,20 +24,9 @@ has_backup() {
 }
 
 create_users() {
-  # Without a password, nobody can log in as root through a proxy.
-  admin user add root --no-password
-  if grep -q 'already exists' "$work/output"; then
-    warn "the user root already existed and was kept. If it has a password, that password gives root access, also through the proxies"
-  fi
-  admin role add proxy
-  admin role grant-permission proxy readwrite --prefix /skydns/
-  admin role grant-permission proxy readwrite --prefix /skydns-status/
-  admin role grant-permission proxy readwrite --prefix /skydns-hosts/
-  admin user add "$user" --interactive=false <"$dir/state/proxy-password"
-  if grep -q 'already exists' "$work/output"; then admin user passwd "$user" --interactive=false <"$dir/state/proxy-password"; fi
-  admin user grant-role "$user" proxy
   [ ! -e "$dir/state/host-discovery" ] || create_discovery_user "$dir/state/proxy-password"
-  admin auth enable
+  GATEHOUSE_PROXY_PASSWORD=$(cat "$dir/state/proxy-password") sh "$dir/ctl" --command-timeout=30s auth init "$user" ||
+    fail "auth init failed; run --init again."
 }
 
 run_init() { # DIR
@@ -58,7 +47,6 @@ $dir/ctl user add $user --interactive=false < $dir/state/proxy-password && $dir/
     fi
   else
     create_users
-    echo "created the users root and $user, and enabled authentication"
   fi
   # An empty host that started a second cluster would serve it without authentication.
   write "$dir/state/started" </dev/null >/dev/null

@@ -358,6 +358,8 @@ class Running(SetupCase):
         self.serving(support.PROXY, environment=self.settings("proxy"))
         self.sh("cluster/ctl --command-timeout=60s user add root --no-password; cluster/ctl role add proxy")  # an interrupted --init
         self.assertIsNone(self.served(23790, ""))
+        self.assertIn("is empty", self.sh("cluster/ctl auth init proxy", 128))
+        self.assertIn("common name root", self.sh(f"GATEHOUSE_PROXY_PASSWORD=a gatehousectl --endpoints {HOSTS[0]}:2379 auth init proxy", 128))
         self.assertIn("root already existed", self.sh("gatehouse-setup --init cluster"))
         self.assertIn("already enabled", self.sh("gatehouse-setup --init cluster"))
         self.assertEqual([each for each in json.loads(self.sh("cluster/ctl doctor -w json")) if each["verdict"] != "ok"], [])
