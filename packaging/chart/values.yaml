@@ -1,5 +1,9 @@
 # See docs/helm.md. Sizes are whole numbers of Mi or Gi.
 
+# Neither can be changed after installation. Two aliases in one parent chart need different values.
+nameOverride: ""  # objects are named RELEASE-NAME; default: gatehouse
+fullnameOverride: ""  # replaces RELEASE-NAME
+
 image:
   repository: gatehouse
   tag: ""  # default: VERSION-nonroot
@@ -8,8 +12,15 @@ image:
 
 clusterDomain: cluster.local
 
+# Applies to all pods, including the Jobs'. In spec and container, a list is appended to the chart's, and any other field replaces it.
+podOverlay:
+  labels: {}
+  annotations: {}
+  spec: {}  # such as securityContext, affinity or volumes
+  container: {}  # such as securityContext, env or volumeMounts
+
 member:
-  replicas: 3
+  replicas: 3  # 1, or 3 to 9
   quota: 2Gi  # the maximum database size
   memory: ""  # the limit, of which half is requested; default: four times the quota, and at least 512Mi
   cpu: 500m  # the request
@@ -42,6 +53,7 @@ tls:
   enabled: true  # cannot be changed after installation
   source: helm  # helm, cert-manager or secrets
   clients: []  # user names; each gets a certificate in the Secret NAME-client-USER-tls
+  passwordClients: []  # the same, but the certificate names no user, as REST requires
   extraNames: []  # further DNS names of the members and proxies
   days: 365
   renewal: 0  # with the source helm, change this number to renew the certificates
@@ -51,7 +63,6 @@ tls:
 auth:
   enabled: true  # creates the users root and proxy; requires TLS
   proxyPasswordSecret: ""  # your own Secret with the key "password"; default: generated
-  shellImage: busybox:1.37.0-musl  # provides a static /bin/busybox to the Job that creates the users
 
 networkPolicy:
   enabled: true
@@ -68,8 +79,9 @@ backup:
   verifySchedule: "17 3 * * *"  # empty: never
 
 restore:
-  enabled: false  # fills the first volume from a backup, and runs no members
+  enabled: false  # fills the first volume from a backup or a snapshot, and runs no members
   from: ""  # default: backup.to
+  snapshot: ""  # instead of a backup: "-" to upload a file with kubectl attach, or its path in a volume of podOverlay
   flags: []  # such as --to-time=2026-03-01T12:00:00Z
 
 serviceMonitor:

@@ -23,13 +23,13 @@ endif()
 
 set(static_programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member-static> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy-static>
                     GATEHOUSECTL=$<TARGET_FILE:gatehousectl-static>)
-foreach(name archive release kubeadm kubernetes chart compose arm64 source_install)
+foreach(name archive release kubeadm kubernetes chart chart_procedures compose arm64 source_install)
   add_test(NAME packages/${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(packages/${name} PROPERTIES TIMEOUT 900 LABELS packages SKIP_RETURN_CODE 77)
 endforeach()
 set_tests_properties(packages/archive packages/release packages/kubeadm packages/kubernetes packages/chart packages/compose
-  packages/arm64 PROPERTIES ENVIRONMENT "${static_programs}")
-set_tests_properties(packages/chart PROPERTIES TIMEOUT 1800)
+  packages/chart_procedures packages/arm64 PROPERTIES ENVIRONMENT "${static_programs}")
+set_tests_properties(packages/chart packages/chart_procedures PROPERTIES TIMEOUT 1800)
 set_tests_properties(packages/arm64 packages/source_install PROPERTIES TIMEOUT 5400 RESOURCE_LOCK compiler)
 
 # Each of these compiles the tree.

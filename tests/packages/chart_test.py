@@ -198,12 +198,14 @@ class Chart(workloads.Case):
 
     def test_options(self):
         self.define_custom_kinds()
-        self.helm("package", CHART, "--destination", self.work)
+        run(cluster.ROOT / "packaging/pack-chart", self.work)
         self.kubectl("create", "secret", "generic", "own", "--from-literal=password=-a:$(b)'\\\"")
-        self.deploy("tls.source=cert-manager", "tls.clients={app}", "auth.proxyPasswordSecret=own",
+        self.deploy("tls.source=cert-manager", "tls.clients={app}", "tls.passwordClients={web}", "auth.proxyPasswordSecret=own",
                     *(f"{option}.enabled=true" for option in ("proxy", "serviceMonitor", "alerts", "dashboards")),
                     chart=self.work / f"gatehouse-{self.version}.tgz")
         self.assertEqual(self.secrets(), {})
+        nameless = self.get("certificate/gatehouse-client-web-tls")["spec"]
+        self.assertEqual((nameless.get("commonName"), nameless["usages"]), (None, ["digital signature", "client auth"]))
         self.issue_certificates()
         self.start_secured()
         self.check_access()
@@ -236,7 +238,8 @@ class Chart(workloads.Case):
         self.helm("lint", "--strict", CHART)
         for value in ("member.replica=5", "member.replicas=2", "member.quota=2GB", "member.quota=8Gi", "member.memory=1Gi",
                       "member.env.ETCD_DATA_DIR=/data", "tls.source=vault", "tls.source=secrets", "tls.enabled=false",
-                      "proxy.enabled=yes", "backup.to=/backup", "restore.enabled=true"):
+                      "proxy.enabled=yes", "backup.to=/backup", "restore.enabled=true", "restore.snapshot=-", "image.tag=0.2.0-nonroot",
+                      "tls.passwordClients={a},tls.clients={a}"):
             self.refuses(value, value.partition("=")[0].replace(".", ".*"))
         self.deploy("member.replicas=5")
         self.check_defaults()

@@ -34,7 +34,7 @@ class Container:
     directory: str = "/"
     network: str = ""  # from Case.add_host; by default the test's own
     read_only: bool = False
-    system_mounts: bool = True  # /proc and /dev/null
+    system_mounts: bool = True  # /proc, /dev/null and /dev/stdout
 
     def argv(self, *command) -> list[str]:
         network = ["nsenter", f"--net=/run/netns/{self.network}"] if self.network else []
@@ -62,6 +62,9 @@ class Container:
             (target if os.path.isdir(source) else target.parent).mkdir(parents=True, exist_ok=True)
             target.touch()
             run("mount", "--bind", source, target)
+        if self.system_mounts:
+            with contextlib.suppress(FileExistsError):
+                (root / "dev/stdout").symlink_to("/proc/self/fd/1")
         if self.read_only:
             run("mount", "-o", "remount,bind,ro", root)
         os.chroot(root)

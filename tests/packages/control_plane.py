@@ -161,7 +161,7 @@ class Case(containers.Case):
     def start_pod(self, name: str, pod: dict, tag: str = "") -> Pod:
         """Runs the pod's command with its user, variables and volumes. Each start gets a new address."""
         (spec,) = pod["containers"]
-        container = containers.from_image(self.layout, tag or spec["image"].removeprefix("gatehouse:"))
+        container = containers.from_image(self.layout, tag or spec["image"].rpartition(":")[2])
         security = pod["securityContext"] | spec.get("securityContext", {})
         container.user = security.get("runAsUser", container.user)
         container.read_only = security.get("readOnlyRootFilesystem", False)
@@ -171,8 +171,14 @@ class Case(containers.Case):
         full_name = f"{name}.{pod['subdomain']}.{containers.DOMAIN}" if "subdomain" in pod else ""
         hosts.write_text(f"127.0.0.1 localhost\n{address} {full_name} {name}\n")
         container.mounts = {"/etc/resolv.conf": self.resolv_conf, "/etc/hosts": hosts,
-                            **{mount["mountPath"]: self.volume(name, pod, mount["name"]) for mount in spec["volumeMounts"]}}
+                            **{mount["mountPath"]: self.volume(name, pod, mount["name"]) for mount in spec.get("volumeMounts", [])}}
         command = [expand(word, container.environment) for word in spec["command"]]
         for init in pod.get("initContainers", []):
             self.run_init_container(init, container, {mount["name"]: mount["mountPath"] for mount in spec["volumeMounts"]})
-        return Pod(spec, address, self.start(name, container.argv(*command)), container)
+        argv = container.argv(*command)
+        if spec.get("stdin") and spec.get("stdinOnce"):
+            pipe = self.work / f"stdin-{name}"
+            pipe.unlink(missing_ok=True)
+            os.mkfifo(pipe)
+            argv = ["sh", "-c", 'exec "$@" <"$0"', str(pipe), *argv]
+        return Pod(spec, address, self.start(name, argv), container)

@@ -25,7 +25,7 @@ class Release(unittest.TestCase):
         self.release(BUILD)
         version, arch = run(cluster.ROOT / "packaging/version").strip(), run("dpkg", "--print-architecture").strip()
         stem = f"gatehouse-{version}-linux-{arch}"
-        names = [f"{stem}.tar.gz", f"{stem}-image.tar", f"{stem}.cdx.json",
+        names = [f"{stem}.tar.gz", f"{stem}-image.tar", f"{stem}.cdx.json", f"gatehouse-{version}.tgz",
                  *(f"gatehouse-{package}_{version}_{arch}.deb" for package in ("member", "proxy", "tools"))]
         self.assertCountEqual(os.listdir(self.output), [*names, "SHA256SUMS"])
         self.assertCountEqual(run("sha256sum", "-c", "SHA256SUMS", cwd=self.output).splitlines(), [f"{name}: OK" for name in names])

@@ -1,11 +1,22 @@
-{{/* The prefix of all object names. */}}
+{{/* With --reuse-values, Helm takes the defaults of the installed chart, so values that 0.3.0 lacks can be missing. */}}
+
+{{/* The prefix of all object names. It leaves room for the CronJob's suffix. An alias has no effect: it would rename installed volumes. */}}
 {{- define "gatehouse.name" -}}
-{{ .Release.Name }}{{ if not (contains "gatehouse" .Release.Name) }}-gatehouse{{ end }}
+{{- $chart := .Values.nameOverride | default "gatehouse" }}
+{{- $name := .Values.fullnameOverride | default (contains $chart .Release.Name | ternary .Release.Name (print .Release.Name "-" $chart)) }}
+{{- if gt (len $name) 38 }}{{ trunc 29 $name | trimSuffix "-" }}-{{ sha256sum $name | trunc 8 }}{{ else }}{{ $name }}{{ end }}
+{{- end }}
+
+{{/* The name if an override changes it, and otherwise nothing. */}}
+{{- define "gatehouse.overriddenName" -}}
+{{- $name := include "gatehouse.name" . }}
+{{- if ne $name (include "gatehouse.name" (dict "Release" .Release "Values" dict)) }}{{ $name }}{{ end }}
 {{- end }}
 
 {{/* (list $ COMPONENT): labels that also serve as the selector. */}}
 {{- define "gatehouse.labels" -}}
-{{ dict "app.kubernetes.io/name" (print "gatehouse-" (last .)) "app.kubernetes.io/instance" (first .).Release.Name | toJson }}
+{{- $prefix := include "gatehouse.overriddenName" (first .) | default "gatehouse" -}}
+{{ dict "app.kubernetes.io/name" (print $prefix "-" (last .)) "app.kubernetes.io/instance" (first .).Release.Name | toJson }}
 {{- end }}
 
 {{/* (list $ COMPONENT) */}}
@@ -27,6 +38,12 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{ list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 8 }}
 {{- end }}
 
+{{/* Not empty if image.tag names an earlier release whose tool has no `auth init`. */}}
+{{- define "gatehouse.oldImage" -}}
+{{- $tag := .Values.image.tag | default "" }}
+{{- if not (hasPrefix .Chart.AppVersion $tag) }}{{ regexFind `^0\.[23]\.0(-nonroot)?$` $tag }}{{ end }}
+{{- end }}
+
 {{- define "gatehouse.scheme" -}}
 {{ ternary "https" "http" .Values.tls.enabled }}
 {{- end }}
@@ -43,7 +60,7 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{- end }}
 
 {{- define "gatehouse.endpoints" -}}
-{{- range until 3 -}}
+{{- range until (min 3 .Values.member.replicas | int) -}}
 {{ if . }},{{ end }}{{ include "gatehouse.clientURL" (list $ (printf "%s-member-%d" (include "gatehouse.name" $) .)) }}
 {{- end }}
 {{- end }}
@@ -95,14 +112,28 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
-{{- define "gatehouse.restricted" -}}
-securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{/* (list $ COMPONENT): the template gatehouse.COMPONENT.pod with the value podOverlay applied. */}}
+{{- define "gatehouse.podTemplate" -}}
+{{- $pod := include (printf "gatehouse.%s.pod" (last .)) (first .) | fromYaml }}
+{{- with $pod.Error }}{{ fail . }}{{ end }}
+{{- $overlay := (first .).Values.podOverlay | default dict | deepCopy }}
+{{- $labels := include "gatehouse.labels" . | fromJson }}
+{{- /* The chart's labels win, because selectors use them. */}}
+{{- $_ := set $pod "metadata" (merge (dict "labels" $labels) ($pod.metadata | default dict) (pick $overlay "labels" "annotations")) }}
+{{- range $part, $target := dict "container" (first $pod.spec.containers) "spec" $pod.spec }}
+  {{- range $field, $value := get $overlay $part | default dict }}
+    {{- if kindIs "slice" $value }}{{ $value = concat (get $target $field | default list) $value }}{{ end }}
+    {{- $_ := set $target $field $value }}
+  {{- end }}
+{{- end }}
+{{- if not $pod.metadata.annotations }}{{ $_ := unset $pod.metadata "annotations" }}{{ end }}
+{{- toYaml $pod }}
 {{- end }}
 
 {{- define "gatehouse.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default (print .Chart.AppVersion "-nonroot")) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-{{ include "gatehouse.restricted" . }}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}
 
 {{/* (list $ COMPONENT): the variables of the template gatehouse.COMPONENT.env, then those of the value COMPONENT.env. */}}
@@ -163,6 +194,9 @@ client:
   root: {commonName: root}
   {{- range .Values.tls.clients }}
   client-{{ . }}: {commonName: {{ quote . }}}
+  {{- end }}
+  {{- range .Values.tls.passwordClients }}
+  client-{{ . }}: {dnsNames: [client.invalid]}  # a certificate needs some name, and no server has this one
   {{- end }}
   {{- range $server, $hosts := dict "member" (list "%s" "%s-member" "*.%s-member") "proxy" (list "%s-proxy") }}
   {{ $server }}:

@@ -1,3 +1,19 @@
+{{- define "gatehouse.backup-verify.pod" -}}
+spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: verify
+      {{- include "gatehouse.container" . | nindent 6 }}
+      {{- include "gatehouse.resources" . | nindent 6 }}
+      {{- include "gatehouse.backupCredentials" . | nindent 6 }}
+      env: {{- include "gatehouse.extraEnv" .Values.member.env | nindent 8 }}
+      command: [gatehousectl, backup, verify, {{ quote .Values.backup.to }}, --work-dir=/scratch, --max-age=1h]
+      volumeMounts:
+        - {name: scratch, mountPath: /scratch}
+  volumes:
+    - {name: scratch, emptyDir: {}}  # for two databases
+{{- end }}
+
 {{- if and .Values.backup.to .Values.backup.verifySchedule (not .Values.restore.enabled) -}}
 apiVersion: batch/v1
 kind: CronJob
@@ -9,20 +25,5 @@ spec:
     spec:
       backoffLimit: 1
       activeDeadlineSeconds: 43200
-      template:
-        metadata:
-          labels: {{ include "gatehouse.labels" (list . "backup-verify") }}
-        spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 10 }}
-          restartPolicy: Never
-          containers:
-            - name: verify
-              {{- include "gatehouse.container" . | nindent 14 }}
-              {{- include "gatehouse.resources" . | nindent 14 }}
-              {{- include "gatehouse.backupCredentials" . | nindent 14 }}
-              env: {{- include "gatehouse.extraEnv" .Values.member.env | nindent 16 }}
-              command: [gatehousectl, backup, verify, {{ quote .Values.backup.to }}, --work-dir=/scratch, --max-age=1h]
-              volumeMounts:
-                - {name: scratch, mountPath: /scratch}
-          volumes:
-            - {name: scratch, emptyDir: {}}  # for two databases
+      template: {{- include "gatehouse.podTemplate" (list . "backup-verify") | nindent 8 }}
 {{- end }}

@@ -41,7 +41,7 @@ spec: {{- toYaml $names | nindent 2 }}
   subject: {organizations: [gatehouse]}
   secretName: {{ $name }}-{{ $certificate }}-tls
   duration: {{ mul 24 $.Values.tls.days }}h
-  usages: [digital signature, client auth{{ if $names.dnsNames }}, server auth{{ end }}]
+  usages: [digital signature, client auth{{ if has $certificate (list "peer" "member" "proxy") }}, server auth{{ end }}]
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   issuerRef: {{ toJson $issuer }}
 {{- end }}

@@ -1,10 +1,10 @@
 {{- define "gatehouse.member.env" -}}
 {{- $name := include "gatehouse.name" . }}
 {{- $scheme := include "gatehouse.scheme" . }}
-{{- /* The first three pods create the cluster and all others join it, so scaling restarts no pod. */}}
+{{- /* The first three pods create the cluster and all others join it, so scaling beyond three restarts no pod. */}}
 {{- $urls := list }}
 {{- $founders := list }}
-{{- range until 3 }}
+{{- range until (min 3 .Values.member.replicas | int) }}
   {{- $pod := printf "%s-member-%d" $name . }}
   {{- $urls = append $urls (include "gatehouse.peerURL" (list $ $pod)) }}
   {{- $founders = append $founders (print $pod "=" (last $urls)) }}
@@ -40,9 +40,52 @@
 {{- end }}
 {{- end }}
 
-{{- $name := include "gatehouse.name" . }}
+{{- define "gatehouse.member.pod" -}}
 {{- $labels := include "gatehouse.labels" (list . "member") }}
 {{- $certificates := ternary (list "member" "peer" "root") list .Values.tls.enabled -}}
+metadata: {annotations: {{ .Values.member.podAnnotations | default dict | toJson }}}
+spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 2 }}
+  topologySpreadConstraints:
+    {{- range $value, $key := dict "nodes" "kubernetes.io/hostname" "zones" "topology.kubernetes.io/zone" }}
+    - topologyKey: {{ $key }}
+      maxSkew: 1
+      {{- if and (eq $value "nodes") (eq $.Values.member.spread.nodes "DoNotSchedule") }}
+      minDomains: 9  # the most replicas. Without it, two members share a node when there are too few
+      {{- end }}
+      whenUnsatisfiable: {{ get $.Values.member.spread $value }}
+      labelSelector: {matchLabels: {{ $labels }}}
+    {{- end }}
+  containers:
+    - name: member
+      {{- include "gatehouse.container" . | nindent 6 }}
+      {{- include "gatehouse.resources" . | nindent 6 }}
+      {{- include "gatehouse.backupCredentials" . | nindent 6 }}
+      command: [gatehouse-member]
+      env: {{- include "gatehouse.env" (list . "member") | nindent 8 }}
+      ports:
+        - {name: client, containerPort: 2379}
+        - {name: peer, containerPort: 2380}
+        - {name: metrics, containerPort: 2381}
+      # 30 minutes to find the other members and to load the data.
+      startupProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 5, failureThreshold: 360}
+      livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+      # DNS may give some peers the pod's old address for 30 s, so the next member must not stop sooner.
+      readinessProbe: {httpGet: {path: /readyz, port: metrics}, initialDelaySeconds: 30, periodSeconds: 5, timeoutSeconds: 5}
+      volumeMounts:
+        - {name: data, mountPath: /var/lib/etcd}
+        - {name: scratch, mountPath: /var/tmp}  # for gatehousectl
+        {{- range $certificates }}
+        - {name: {{ . }}-tls, mountPath: /etc/gatehouse/{{ . }}, readOnly: true}
+        {{- end }}
+  volumes:
+    - {name: scratch, emptyDir: {}}
+    {{- range $certificates }}
+    - {{ include "gatehouse.tlsVolume" (list $ .) }}
+    {{- end }}
+{{- end }}
+
+{{- $name := include "gatehouse.name" . }}
+{{- $labels := include "gatehouse.labels" (list . "member") -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -81,6 +124,8 @@ metadata: {{- include "gatehouse.metadata" (list . "member") | nindent 2 }}
   annotations:  # read by the checks of the next upgrade
     gatehouse/scheme: {{ include "gatehouse.scheme" . }}
     gatehouse/auth: {{ quote .Values.auth.enabled }}
+    gatehouse/chart: {{ dir .Template.BasePath | quote }}
+    gatehouse/pod: {{ include "gatehouse.podTemplate" (list . "member") | sha256sum | quote }}
     gatehouse/settings: {{ include "gatehouse.settingsHash" . | quote }}
 spec:
   serviceName: {{ $name }}-member
@@ -88,50 +133,7 @@ spec:
   podManagementPolicy: Parallel  # no pod is ready without a quorum
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector: {matchLabels: {{ $labels }}}
-  template:
-    metadata:
-      labels: {{ $labels }}
-      {{- with .Values.member.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
-    spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 6 }}
-      topologySpreadConstraints:
-        {{- range $value, $key := dict "nodes" "kubernetes.io/hostname" "zones" "topology.kubernetes.io/zone" }}
-        - topologyKey: {{ $key }}
-          maxSkew: 1
-          {{- if and (eq $value "nodes") (eq $.Values.member.spread.nodes "DoNotSchedule") }}
-          minDomains: 9  # the most replicas. Without it, two members share a node when there are too few
-          {{- end }}
-          whenUnsatisfiable: {{ get $.Values.member.spread $value }}
-          labelSelector: {matchLabels: {{ $labels }}}
-        {{- end }}
-      containers:
-        - name: member
-          {{- include "gatehouse.container" . | nindent 10 }}
-          {{- include "gatehouse.resources" . | nindent 10 }}
-          {{- include "gatehouse.backupCredentials" . | nindent 10 }}
-          command: [gatehouse-member]
-          env: {{- include "gatehouse.env" (list . "member") | nindent 12 }}
-          ports:
-            - {name: client, containerPort: 2379}
-            - {name: peer, containerPort: 2380}
-            - {name: metrics, containerPort: 2381}
-          # 30 minutes to find the other members and to load the data.
-          startupProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 5, failureThreshold: 360}
-          livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-          # DNS may give some peers the pod's old address for 30 s, so the next member must not stop sooner.
-          readinessProbe: {httpGet: {path: /readyz, port: metrics}, initialDelaySeconds: 30, periodSeconds: 5, timeoutSeconds: 5}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/etcd}
-            - {name: scratch, mountPath: /var/tmp}  # for gatehousectl
-            {{- range $certificates }}
-            - {name: {{ . }}-tls, mountPath: /etc/gatehouse/{{ . }}, readOnly: true}
-            {{- end }}
-      volumes:
-        - {name: scratch, emptyDir: {}}
-        {{- range $certificates }}
-        - {{ include "gatehouse.tlsVolume" (list $ .) }}
-        {{- end }}
+  template: {{- include "gatehouse.podTemplate" (list . "member") | nindent 4 }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {{- include "gatehouse.claim" . | nindent 8 }}

@@ -1,7 +1,7 @@
 {{- $name := include "gatehouse.name" . }}
 {{- if .Values.serviceMonitor.enabled }}
 {{- /* The rules and dashboards recognize members by "etcd" in the job's name and proxies by "gatehouse-proxy", so no job may have both. */}}
-{{- $cluster := printf "%s/%s" .Release.Namespace .Release.Name | replace "etcd" "Etcd" | replace "gatehouse-proxy" "Gatehouse-proxy" }}
+{{- $cluster := printf "%s/%s" .Release.Namespace (include "gatehouse.overriddenName" . | default .Release.Name) | replace "etcd" "Etcd" | replace "gatehouse-proxy" "Gatehouse-proxy" }}
 {{- range ternary (list "member" "proxy") (list "member") .Values.proxy.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1

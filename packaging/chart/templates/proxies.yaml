@@ -20,6 +20,34 @@
 {{- end }}
 {{- end }}
 
+{{- define "gatehouse.proxy.pod" -}}
+metadata: {annotations: {{ .Values.proxy.podAnnotations | default dict | toJson }}}
+spec: {{- include "gatehouse.pod" (list . .Values.proxy) | nindent 2 }}
+  containers:
+    - name: proxy
+      {{- include "gatehouse.container" . | nindent 6 }}
+      command: [gatehouse-proxy]
+      env: {{- include "gatehouse.env" (list . "proxy") | nindent 8 }}
+      ports:
+        - {name: client, containerPort: 23790}
+        - {name: metrics, containerPort: 23791}
+      livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+      readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
+      resources:
+        requests: {cpu: {{ quote .Values.proxy.cpu }}, memory: 64Mi}
+        limits: {memory: {{ .Values.proxy.memory }}}
+      volumeMounts:
+        - {name: state, mountPath: /var/lib/gatehouse-proxy}
+        {{- if .Values.tls.enabled }}
+        - {name: proxy-tls, mountPath: /etc/gatehouse/proxy, readOnly: true}
+        {{- end }}
+  volumes:
+    - {name: state, emptyDir: {}}
+    {{- if .Values.tls.enabled }}
+    - {{ include "gatehouse.tlsVolume" (list . "proxy") }}
+    {{- end }}
+{{- end }}
+
 {{- /* During a restore, proxies would never be ready, and `helm --wait` would time out. */}}
 {{- if and .Values.proxy.enabled (not .Values.restore.enabled) }}
 {{- $labels := include "gatehouse.labels" (list . "proxy") -}}
@@ -41,34 +69,5 @@ spec:
   selector: {matchLabels: {{ $labels }}}
   updateStrategy:
     rollingUpdate: {maxUnavailable: 10%}
-  template:
-    metadata:
-      labels: {{ $labels }}
-      {{- with .Values.proxy.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
-    spec: {{- include "gatehouse.pod" (list . .Values.proxy) | nindent 6 }}
-      containers:
-        - name: proxy
-          {{- include "gatehouse.container" . | nindent 10 }}
-          command: [gatehouse-proxy]
-          env: {{- include "gatehouse.env" (list . "proxy") | nindent 12 }}
-          ports:
-            - {name: client, containerPort: 23790}
-            - {name: metrics, containerPort: 23791}
-          livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-          readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
-          resources:
-            requests: {cpu: {{ quote .Values.proxy.cpu }}, memory: 64Mi}
-            limits: {memory: {{ .Values.proxy.memory }}}
-          volumeMounts:
-            - {name: state, mountPath: /var/lib/gatehouse-proxy}
-            {{- if .Values.tls.enabled }}
-            - {name: proxy-tls, mountPath: /etc/gatehouse/proxy, readOnly: true}
-            {{- end }}
-      volumes:
-        - {name: state, emptyDir: {}}
-        {{- if .Values.tls.enabled }}
-        - {{ include "gatehouse.tlsVolume" (list . "proxy") }}
-        {{- end }}
+  template: {{- include "gatehouse.podTemplate" (list . "proxy") | nindent 4 }}
 {{- end }}

@@ -1,43 +1,29 @@
+{{- define "gatehouse.users.pod" -}}
+spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: users
+      {{- include "gatehouse.container" . | nindent 6 }}
+      command: [gatehousectl, auth, init, proxy, --command-timeout=30s]
+      env: {{- include "gatehouse.rootEnv" . | nindent 8 }}
+        - {name: ETCDCTL_ENDPOINTS, value: {{ include "gatehouse.endpoints" . | quote }}}
+        - {name: GATEHOUSE_PROXY_PASSWORD, {{ include "gatehouse.proxyPassword" . }}}
+      resources: {requests: {cpu: 10m}, limits: {memory: 128Mi}}
+      volumeMounts:
+        - {name: root-tls, mountPath: /etc/gatehouse/root, readOnly: true}
+  volumes:
+    - {{ include "gatehouse.tlsVolume" (list . "root") }}
+{{- end }}
+
 {{- /* Not a hook: if `helm --wait` timed out, a hook would never run, and the cluster would start without authentication. */}}
-{{- if and .Values.auth.enabled (not .Values.restore.enabled) }}
-{{- $labels := include "gatehouse.labels" (list . "users") -}}
+{{- if and .Values.auth.enabled (not .Values.restore.enabled) (not (include "gatehouse.oldImage" .)) -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "gatehouse.name" . }}-users-{{ include "gatehouse.jobSuffix" . }}
   namespace: {{ quote .Release.Namespace }}
-  labels: {{ $labels }}
+  labels: {{ include "gatehouse.labels" (list . "users") }}
 spec:
   backoffLimit: 20
-  template:
-    metadata:
-      labels: {{ $labels }}
-    spec: {{- include "gatehouse.pod" (list . .Values.member) | nindent 6 }}
-      restartPolicy: Never
-      initContainers:
-        - name: shell  # the Gatehouse image has none
-          image: {{ quote .Values.auth.shellImage }}
-          {{- include "gatehouse.restricted" . | nindent 10 }}
-          command: [/bin/busybox, cp, /bin/busybox, /shell/busybox]
-          resources: {requests: {cpu: 10m}, limits: {memory: 128Mi}}
-          volumeMounts:
-            - {name: shell, mountPath: /shell}
-      containers:
-        - name: users
-          {{- include "gatehouse.container" . | nindent 10 }}
-          command:
-            - /shell/busybox
-            - sh
-            - -c
-            - | {{- .Files.Get "files/users.sh" | nindent 14 }}
-          env: {{- include "gatehouse.rootEnv" . | nindent 12 }}
-            - {name: ETCDCTL_ENDPOINTS, value: {{ include "gatehouse.endpoints" . | quote }}}
-            - {name: PROXY_PASSWORD, {{ include "gatehouse.proxyPassword" . }}}
-          resources: {requests: {cpu: 10m}, limits: {memory: 128Mi}}
-          volumeMounts:
-            - {name: shell, mountPath: /shell, readOnly: true}
-            - {name: root-tls, mountPath: /etc/gatehouse/root, readOnly: true}
-      volumes:
-        - {name: shell, emptyDir: {}}
-        - {{ include "gatehouse.tlsVolume" (list . "root") }}
+  template: {{- include "gatehouse.podTemplate" (list . "users") | nindent 4 }}
 {{- end }}
