@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "common/base/prefix.h"
+#include "common/env/entropy.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
@@ -48,6 +49,7 @@ Exit enable_authentication(Client& client) {
 }
 
 constexpr char kProxyRole[] = "proxy";
+constexpr char kRescueUser[] = "gatehouse-auth-init";
 
 template <typename Request, typename Response>
 Status call_for_status(Client& client, const Method<Request, Response>& method,
@@ -86,6 +88,7 @@ Status ensure_user(Client& client, const pb::AuthenticateRequest& login) {
   add.mutable_options()->set_no_password(false);
   Status status = call_for_status(client, rpc::kUserAdd, add);
   if (!etcd::errors::kUserExists.matches(status)) return status;
+  warn_user("the user " + login.name() + " already existed; replacing its password");
   pb::AuthUserChangePasswordRequest change;
   change.set_name(login.name());
   change.set_password(login.password());
@@ -97,6 +100,9 @@ Status grant_proxy_role(Client& client, const std::string& user) {
   add.set_name(kProxyRole);
   Status status = call_for_status(client, rpc::kRoleAdd, add);
   if (!status.ok() && !etcd::errors::kRoleExists.matches(status)) return status;
+  if (!status.ok()) {
+    warn_user("the role proxy already existed; all its users can now change service records");
+  }
   for (const char* prefix : {"/skydns/", "/skydns-status/", "/skydns-hosts/"}) {
     pb::AuthRoleGrantPermissionRequest permit;
     permit.set_name(kProxyRole);
@@ -118,6 +124,46 @@ Result<bool> has_proxy_role(Client& client, const std::string& user) {
   Status status = client.call(rpc::kUserGet, request, &response);
   if (!status.ok() && !etcd::errors::kUserNotFound.matches(status)) return status;
   return std::count(response.roles().begin(), response.roles().end(), kProxyRole) > 0;
+}
+
+Status delete_rescue_user(Client& client) {
+  pb::AuthUserDeleteRequest request;
+  request.set_name(kRescueUser);
+  Status status = call_for_status(client, rpc::kUserDelete, request);
+  return etcd::errors::kUserNotFound.matches(status) ? Status() : status;
+}
+
+// Whether the members take the certificate for root shows only once authentication is on. A
+// temporary administrator, whose password is never stored, can then turn it off again.
+Exit enable_without_lockout(Client& client) {
+  env::SystemEntropy entropy;
+  pb::AuthenticateRequest rescue;
+  rescue.set_name(kRescueUser);
+  rescue.set_password(std::to_string(entropy.next()) + std::to_string(entropy.next()));
+  CTL_RETURN_IF_ERROR(ensure_user(client, rescue));
+  pb::AuthUserGrantRoleRequest grant;
+  grant.set_user(kRescueUser);
+  grant.set_role("root");
+  CTL_RETURN_IF_ERROR(call_for_status(client, rpc::kUserGrantRole, grant));
+  CTL_RETURN_IF_FAILED(enable_authentication(client));
+  const Status deleted = delete_rescue_user(client);
+  if (deleted.ok()) return {};
+  if (!etcd::errors::kUserEmpty.matches(deleted) &&
+      !etcd::errors::kPermissionDenied.matches(deleted)) {
+    return failed(deleted);
+  }
+  const std::string cause =
+      "the members do not accept the certificate as root; connect to them directly over HTTPS, "
+      "and start them with --client-cert-auth";
+  ClientOptions options = client.options();
+  options.user = rescue.name();
+  options.password = rescue.password();
+  const auto rescuer = Client::connect(std::move(options));
+  CTL_RETURN_IF_ERROR(rescuer.status().with_context(cause));
+  CTL_RETURN_IF_ERROR(call_for_status(**rescuer, rpc::kAuthDisable, {}).with_context(cause));
+  // The next run also deletes it.
+  static_cast<void>(delete_rescue_user(client));
+  return {kExitError, cause + ". Authentication is still disabled"};
 }
 
 Exit read_proxy_login(const Invocation& in, pb::AuthenticateRequest& login) {
@@ -159,6 +205,7 @@ Exit run_auth_init(Invocation& in) {
   }
   pb::AuthStatusResponse state;
   CTL_RETURN_IF_ERROR(await_auth_status(client, state));
+  CTL_RETURN_IF_ERROR(delete_rescue_user(client));  // of an interrupted run
   const Result<bool> has_role = has_proxy_role(client, login.name());
   CTL_RETURN_IF_ERROR(has_role.status());
   if (state.enabled() && *has_role && call_for_status(client, rpc::kAuthenticate, login).ok()) {
@@ -169,11 +216,13 @@ Exit run_auth_init(Invocation& in) {
   CTL_RETURN_IF_ERROR(ensure_user(client, login));
   // Once it is granted, the role is complete and belongs to the operator.
   if (!*has_role) CTL_RETURN_IF_ERROR(grant_proxy_role(client, login.name()));
-  CTL_RETURN_IF_FAILED(enable_authentication(client));
+  if (!state.enabled()) CTL_RETURN_IF_FAILED(enable_without_lockout(client));
   // A user that was created with --no-password ignores a new one.
   const Status verified = call_for_status(client, rpc::kAuthenticate, login);
   if (!verified.ok())
-    return failed(verified.with_context("the user " + login.name() + " cannot log in"));
+    return failed(verified.with_context(
+        "the user " + login.name() +
+        " cannot log in; if it was created with --no-password, delete it and run this again"));
   in.out.line("created the users root and " + login.name() + ", and enabled authentication");
   return {};
 }

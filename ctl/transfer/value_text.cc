@@ -123,11 +123,18 @@ std::string shell_word(std::string_view bytes) {
   if (!word.empty() && word.find_first_not_of(kPlain) == std::string::npos) return word;
   if (go_quote(word) == '"' + word + '"' && word.find('\'') == std::string::npos)
     return "'" + word + "'";
-  word = "$'";
-  for (const char c : bytes) {
-    word += kPlain.find(c) == std::string_view::npos ? hex_escapes({&c, 1}) : std::string(1, c);
+  // dash reads $'...' as another word. A command substitution drops newlines at its end.
+  const size_t end = bytes.find_last_not_of('\n') + 1;
+  word = "\"$(printf -- '";
+  for (const char c : bytes.substr(0, end)) {
+    if (kPlain.find(c) != std::string_view::npos) {
+      word += c;
+      continue;
+    }
+    word += '\\';
+    for (const int shift : {6, 3, 0}) word += "01234567"[static_cast<uint8_t>(c) >> shift & 7];
   }
-  return word + "'";
+  return word.append("')").append(bytes.substr(end)) + '"';
 }
 
 size_t common_prefix_size(std::string_view a, std::string_view b) {

@@ -23,7 +23,7 @@ std::string lease_name(int64_t lease);
 // "", " (lease A)" or " (lease A -> B)"
 std::string describe_leases(int64_t before, int64_t after);
 
-// One word for bash or zsh. `bytes` contains no NUL.
+// One word for a POSIX shell. `bytes` contains no NUL.
 std::string shell_word(std::string_view bytes);
 
 size_t common_prefix_size(std::string_view a, std::string_view b);

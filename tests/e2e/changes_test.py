@@ -19,10 +19,10 @@ class Changes(backup_support.Case):
         """The changes, followed by the summary."""
         return [json.loads(line) for line in self.changes(server, "-wjson", *flags).splitlines() if line.startswith("{")]
 
-    def undo(self, burst, code=0):
+    def undo(self, burst, code=0, shell="/bin/bash"):
         """Runs the printed command in a shell."""
         status, out, err = cluster.command("env", f"PATH={program('gatehousectl').parent}", f"XDG_STATE_HOME={self.scratch()}",
-                                           "/bin/bash", "-c", burst["undo"] + " --yes", timeout_s=60)
+                                           shell, "-c", burst["undo"] + " --yes", timeout_s=60)
         self.assertEqual(status, code, out + err)
         return err
 
@@ -77,6 +77,14 @@ class Changes(backup_support.Case):
 
     def test_etcd_without_reliable_progress(self):
         self.find_and_undo(self.etcd(cluster.ETCD_34))
+
+    def test_undo_works_in_any_shell(self):
+        member = self.member()
+        for shell in ("/bin/sh", "/bin/bash"):
+            for key in ("app/o'brien", "app/%s\\7 $(id)\x017", "app/two\nlines\n"):
+                put(member, key, "good")
+                self.undo(self.listed(member, "--since-revision", put(member, key, "bad"))[-1]["bursts"][-1], shell=shell)
+                self.assertEqual(self.ctl(member, "get", key, "--print-value-only"), "good\n")
 
     def test_warns_of_a_long_history_on_etcd(self):
         server = self.etcd(cluster.ETCD_34)

@@ -246,6 +246,7 @@ class Export(backup_support.Case):
         put_all(member, wanted)
         shell(start + "git init -b main; git config user.name test; git config user.email test@example.com; git add .; git commit -m start")
         shell("sh sync.sh check; sh sync.sh apply")
+        shell(r"sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' app.jsonl; sh sync.sh check; git checkout app.jsonl")
         merge('1i{"key":"/app/a","value":"secret"}', '$a{"key":"/app/f","value":"secret"}')
         put_all(member, {"/app/b": "secret drift", "/app/stray": "secret"})
         shell("sh sync.sh check", 7)
