@@ -44,6 +44,14 @@ bool decommit_pages(extent_hooks_t* /*hooks*/, void* extent, size_t /*size*/, si
   return madvise(pages, length, MADV_DONTNEED) != 0 || mprotect(pages, length, PROT_NONE) != 0;
 }
 
+// Adjacent mappings can always be merged. jemalloc 5.3's own hook initializes the thread's cache,
+// under a lock that this needs, and so deadlocks a thread that has only freed memory so far.
+bool merge_extents(extent_hooks_t* /*hooks*/, void* /*first*/, size_t /*first_size*/,
+                   void* /*second*/, size_t /*second_size*/, bool /*committed*/,
+                   unsigned /*arena*/) {
+  return false;
+}
+
 // RLIMIT_DATA counts writable address space even if it is unused: 8 MiB for each thread's stack,
 // and all that jemalloc has ever mapped. A large heap is left alone, because protecting its holes
 // could exceed vm.max_map_count.
@@ -62,11 +70,13 @@ void fit_small_data_limit() {
   pthread_attr_destroy(&attributes);
 
   size_t size = sizeof(void*);
-  if (mallctl("arena.0.extent_hooks", &default_hooks, &size, nullptr, 0) != 0) return;
+  if (mallctl("arena.0.extent_hooks", static_cast<void*>(&default_hooks), &size, nullptr, 0) != 0)
+    return;
   static extent_hooks_t hooks = *default_hooks;
   hooks.alloc = reserve_extent;
   hooks.commit = commit_pages;
   hooks.decommit = decommit_pages;
+  hooks.merge = merge_extents;
   unsigned arenas = 0;
   size = sizeof arenas;
   mallctl("opt.narenas", &arenas, &size, nullptr, 0);
@@ -75,7 +85,8 @@ void fit_small_data_limit() {
   for (unsigned arena = 0; arena <= arenas; ++arena) {
     extent_hooks_t* replacement = &hooks;
     const std::string name = "arena." + std::to_string(arena);
-    mallctl((name + ".extent_hooks").c_str(), nullptr, nullptr, &replacement, sizeof(void*));
+    mallctl((name + ".extent_hooks").c_str(), nullptr, nullptr, static_cast<void*>(&replacement),
+            sizeof(void*));
     if (limit.rlim_cur >= kTightLimitBytes) continue;
     ssize_t decay_ms = 0;
     mallctl((name + ".dirty_decay_ms").c_str(), nullptr, nullptr, &decay_ms, sizeof decay_ms);

@@ -251,13 +251,13 @@ std::string encode_response(const Query& query, const Response& response, size_t
   const auto append_all = [&](const std::vector<Record>& records, size_t unordered = 0) {
     const size_t fixed = records.size() - unordered;
     const size_t shift = unordered == 0 ? 0 : query.id % unordered;
-    uint16_t count = 0;
+    size_t count = 0;
     for (; count < records.size(); ++count) {
       size_t next = count < fixed ? count : count + shift;
       if (next >= records.size()) next -= unordered;
       if (!writer.append(records[next], response.ttl_s, room)) break;
     }
-    return count;
+    return static_cast<uint16_t>(count);
   };
   const uint16_t answers = append_all(response.answers, response.unordered);
   bool whole = answers == response.answers.size();

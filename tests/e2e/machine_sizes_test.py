@@ -13,6 +13,7 @@ from tests.e2e.threads_test import loops
 from tests.lib import cluster, seeds
 
 LARGE_HOST = os.environ.get("GATEHOUSE_LARGE_HOST") or str(cluster.ROOT / "build/release/tests/liblarge_host.so")
+ALLOCATOR_THREADS = os.environ.get("GATEHOUSE_ALLOCATOR_THREADS") or cluster.ROOT / "build/release/tests/allocator_threads"
 MB = 1_000_000
 
 
@@ -36,6 +37,10 @@ class MachineSizes(AuthCase):
             for response in [method.future(etcd_grpc.message(f1="k", f2="l"), 60) for method in lists]:
                 self.assertGreater(len(response.result()), 2 * MB)
             cluster.wait_for(lambda server=server: cluster.memory(server, "RssAnon") < 35 * MB, "the heap to shrink", 10)
+
+    def test_a_thread_that_only_frees_memory_does_not_deadlock(self):
+        for mib in (256, 512):
+            self.assertEqual(cluster.command("prlimit", f"--data={mib << 20}", ALLOCATOR_THREADS)[0], 0)
 
     def test_large_writes_fit_the_data_limit_that_a_member_asks_for(self):
         with cluster.sized_for(200 << 20):
