@@ -1,5 +1,6 @@
 #include "member/api/kv_response.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -125,16 +126,32 @@ bool KvResponse::refresh(const std::shared_ptr<const mvcc::View>& newest) {
   return all;
 }
 
+std::list<KvResponse::Segment>::iterator KvResponse::first_cursor() {
+  return std::ranges::find_if(segments_,
+                              [](const Segment& each) { return each.cursor != nullptr; });
+}
+
 bool KvResponse::try_copy_rest() {
-  if (copy_ != nullptr) return false;  // an earlier attempt needed the disk
-  copy_ = client_memory::try_hold(size_ - read_bytes_);
+  waiting_ = false;
+  if (copy_ == nullptr) copy_ = client_memory::try_hold(size_ - read_bytes_);
   if (copy_ == nullptr) return false;
-  std::string rest;
-  rest.reserve(size_ - read_bytes_);
-  read(SIZE_MAX, rest);
-  read_bytes_ -= rest.size();
-  if (status_.ok()) segments_.push_front({std::move(rest), nullptr});
-  return !std::exchange(waiting_, false);
+  // What is already in memory, also from earlier attempts, is not copied again.
+  std::list<Segment> ready;
+  ready.splice(ready.end(), segments_, segments_.begin(), first_cursor());
+  const size_t ready_offset = std::exchange(offset_, 0);
+  constexpr size_t kPieceBytes = size_t{256} << 10;
+  do {
+    std::string piece;
+    piece.reserve(kPieceBytes);
+    read(kPieceBytes, piece);
+    if (!status_.ok()) return true;
+    read_bytes_ -= piece.size();
+    piece.shrink_to_fit();
+    if (!piece.empty()) ready.push_back({std::move(piece), nullptr});
+  } while (!segments_.empty() && !waiting_);
+  segments_.splice(segments_.begin(), ready);
+  offset_ = ready_offset;
+  return !waiting_;
 }
 
 }  // namespace gatehouse::api

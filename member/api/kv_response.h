@@ -39,7 +39,7 @@ class KvResponse final : public rpc::ResponseSource {
   Status status() const override { return status_; }
   bool waiting() const override { return waiting_; }
   // Requires waiting(). See RangeCursor::take_loader().
-  std::function<void()> take_loader() { return segments_.front().cursor->take_loader(); }
+  std::function<void()> take_loader() { return first_cursor()->cursor->take_loader(); }
   // For a small response that was just measured, so that its pages are in memory.
   void read_all(std::string& out) { append(SIZE_MAX, out); }
 
@@ -47,8 +47,8 @@ class KvResponse final : public rpc::ResponseSource {
   const std::vector<size_t>& rows() const { return rows_; }
   // Moves to the newest view. False if compaction forces it to keep an old one.
   bool refresh(const std::shared_ptr<const mvcc::View>& newest);
-  // Copies what is unread and releases all views, if the budget has room for that and the disk is
-  // not needed.
+  // Copies what is unread and releases all views, if the budget has room for that. If it stops
+  // because it is waiting(), the next call continues.
   bool try_copy_rest();
 
  private:
@@ -60,6 +60,7 @@ class KvResponse final : public rpc::ResponseSource {
 
   KvResponse() = default;
   void append(size_t fill, std::string& out);
+  std::list<Segment>::iterator first_cursor();
 
   std::list<Segment> segments_;
   std::vector<size_t> rows_;

@@ -126,7 +126,10 @@ void Unary::check_pin() {
       reading_->pin.reset();
       return reading_->timer.arm(PinLimit::kRefreshMs);
     }
-    if (response->try_copy_rest()) return;
+    if (!reading_->loading) {
+      if (response->try_copy_rest()) return;
+      load_if_waiting();
+    }
   }
   if (!reading_->pin) reading_->pin = PinLimit::of_view(context_);
   const Status status = reading_->pin->check();
@@ -157,6 +160,10 @@ void Unary::stream(int64_t revision, std::unique_ptr<KvResponse> fields) {
 void Unary::write() {
   if (writer_ == nullptr || reading_ == nullptr || reading_->loading || !call_.can_send()) return;
   writer_->write();
+  load_if_waiting();
+}
+
+void Unary::load_if_waiting() {
   if (reading_ == nullptr || !reading_->response->waiting()) return;
   reading_->loading = true;
   read_from_disk(reading_->response->take_loader(), [this] {

@@ -188,6 +188,7 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
   Status for_client(const Status& status) const;
   void check_pin();
   void write();
+  void load_if_waiting();
   const std::string& remote() const final { return call_.peer().address; }
   void finish(const Status& status) {
     reading_.reset();

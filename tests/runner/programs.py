@@ -15,6 +15,7 @@ from catalog import Test
 # Tests that keep the programs they were registered with, and why.
 UNCHANGED = {
     r"crash/(disk|stall)": "they inject disk faults with LD_PRELOAD, which a static program ignores",
+    r"e2e/machine_sizes": "it imitates a large host with LD_PRELOAD",
     r"compatibility/end_to_end": "the previous release's scripts expect the build directory directly above the programs",
     r"packages/.*": "each tests the programs of one way to install",
 }
