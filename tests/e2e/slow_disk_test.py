@@ -119,9 +119,9 @@ class SlowDisk(support.Case):
     def setUpClass(cls) -> None:
         use_private_mounts()
 
-    def start(self, kind: str, size: int) -> None:
+    def start(self, kind: str, size: int, *flags: str) -> None:
         """Leaves the leader's database on a slow file, with the keys in random order."""
-        self.members = self.enterContext(cluster.EtcdCluster(size, kind=kind, flags=["--threads=1"] if kind == cluster.OURS else []))
+        self.members = self.enterContext(cluster.EtcdCluster(size, kind=kind, flags=[*flags, "--threads=1"] if kind == cluster.OURS else []))
         self.member = self.members[0]
         client = self.connect(self.member)
         lease = client.grant(3600)
@@ -210,8 +210,8 @@ class SlowDisk(support.Case):
         self.file.flowing.set()
         waiting.result()
 
-    def test_pages_that_are_evicted_during_a_response(self) -> None:
-        self.start(cluster.OURS, 1)
+    def paused_list(self) -> Callable[[], None]:
+        """Returns a function that reads the rest of the response and checks it."""
         connection = h2.Connection(self.enterContext(support.connect(int(self.member.endpoint.rpartition(":")[2]), TIMEOUT_S)))
         connection.send(h2.grpc_request(1, RANGE, message(f1=key(0), f2=key(4000))))
         body = bytearray(connection.read_until(h2.DATA)[3])
@@ -220,9 +220,21 @@ class SlowDisk(support.Case):
             connection.send(b"".join(h2.frame(h2.WINDOW_UPDATE, 0, stream, (1 << 30).to_bytes(4, "big")) for stream in (0, 1)))
             while len(body) < 5 + int.from_bytes(body[1:5], "big"):
                 body.extend(connection.read_until(h2.DATA)[3])
+            self.assertTrue(values_in(bytes(body[5:])) == values(0, 4000))
 
-        self.while_held(read_the_rest, self.serve_another_client)
-        self.assertTrue(values_in(bytes(body[5:])) == values(0, 4000))
+        return read_the_rest
+
+    def test_pages_that_are_evicted_during_a_response(self) -> None:
+        self.start(cluster.OURS, 1)
+        self.while_held(self.paused_list(), self.serve_another_client)
+
+    def test_a_compacted_response_is_copied_from_the_disk(self) -> None:
+        self.start(cluster.OURS, 1, "--response-memory-bytes=20000000")
+        read_the_rest = self.paused_list()
+        self.evict()
+        for _ in range(100):  # more than a response may keep from being reused
+            self.other.call(COMPACT, message(f1=self.other.put("other", bytes(1_000_000)).revision, f2=True))
+        read_the_rest()
 
     def test_beside_etcd(self) -> None:
         """Both return the same values. The times are only printed."""
