@@ -223,7 +223,9 @@ Exit run_auth_init(Invocation& in) {
     return failed(verified.with_context(
         "the user " + login.name() +
         " cannot log in; if it was created with --no-password, delete it and run this again"));
-  in.out.line("created the users root and " + login.name() + ", and enabled authentication");
+  in.out.line(state.enabled()
+                  ? "authentication is already enabled; updated the user " + login.name()
+                  : "created the users root and " + login.name() + ", and enabled authentication");
   return {};
 }
 

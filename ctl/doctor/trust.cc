@@ -52,9 +52,12 @@ std::vector<Finding> diagnose_trust(const Survey& survey) {
     }
   }
   if (findings.empty() && compared.size() > 1) {
-    findings.push_back({Verdict::kOk, "trust",
-                        "the same CAs and revocations on the " + std::to_string(compared.size()) +
-                            " members that report them"});
+    std::string text = "the same CAs and revocations on the " + std::to_string(compared.size()) +
+                       " members that report them";
+    for (const SurveyedMember& member : survey.members) {
+      if (!compared.contains(member.id)) text.append("; not checked: ").append(member.name);
+    }
+    findings.push_back({Verdict::kOk, "trust", text});
   }
   return findings;
 }
