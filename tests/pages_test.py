@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""That the pages say what is so: links lead somewhere, the programs of printed commands exist, the README lists each page,
-and sources, options and tests that they name are there. Links that ship outside the manual lead somewhere too, and its first
-two parts stay short."""
+"""That the pages say what is so: links lead somewhere, the programs of printed commands exist, the index lists each page,
+and sources, options and tests that they name are there. Links that ship outside the manual lead somewhere too, and its parts
+Start and Operate stay short."""
 
 import os
 import pathlib
@@ -24,16 +24,15 @@ def main() -> int:
     known = options()
     problems += [f"{page}: no program has the option --{option}" for page, text in pages.items() if page.parts[0] == "docs"
                  for option in re.findall(r"(?<!`)`--([a-z][a-z0-9-]+)", text) if option not in known]
-    readme, architecture, testing = (pages[pathlib.Path(name)]
-                                     for name in ("README.md", "docs/architecture.md", "docs/testing.md"))
-    problems += [f"README.md: its table has no row for {page}" for page in pages
-                 if page.parts[0] == "docs" and f"({page})" not in readme]
+    index, architecture, testing = (pages[pathlib.Path("docs", name)] for name in ("README.md", "architecture.md", "testing.md"))
+    problems += [f"docs/README.md: {page.name} is not listed" for page in pages
+                 if page.parts[0] == "docs" and page.name != "README.md" and f"({page.name})" not in index]
     problems += [f"docs/architecture.md: the map names {place}, which is not there"
                  for place in places(architecture) if not (ROOT / place).exists()]
     problems += [f"docs/testing.md: there is no test {name}" for name in unknown_tests(testing)]
     problems += [f"{file}: {problem}" for file, link in shipped_links()
                  for problem in broken_links(pathlib.Path("README.md"), f"[](docs/{link})", pages)]
-    problems += [f"README.md: {problem}" for problem in length_problems(readme, pages)]
+    problems += [f"docs/README.md: {problem}" for problem in length_problems(index, pages)]
     for problem in problems:
         print(problem, file=sys.stderr)
     return 1 if problems else 0
@@ -83,16 +82,16 @@ def shipped_links() -> Iterator[tuple[pathlib.Path, str]]:
                 yield file.relative_to(ROOT), link
 
 
-def length_problems(readme: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
+def length_problems(index: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
     """Words are counted as by `wc -w`."""
     listed: set[str] = set()
     for part in ("Start", "Operate"):
-        row = "".join(line for line in readme.splitlines() if line.startswith(f"| {part} |"))
-        links = re.findall(r"\]\(([^)#]+\.md)", row)
+        section = index.partition(f"\n## {part}\n")[2].partition("\n## ")[0]
+        links = re.findall(r"\]\(([^)#]+\.md)", section)
         if not links:
-            yield f"its table has no row {part} with pages"
+            yield f"it has no section {part} with pages"
         listed.update(links)
-    words = sum(len(pages.get(pathlib.Path(link), "").split()) for link in listed)
+    words = sum(len(pages.get(pathlib.Path("docs", link), "").split()) for link in listed)
     if words > MAX_START_AND_OPERATE_WORDS:
         yield f"Start and Operate have {words} words, more than {MAX_START_AND_OPERATE_WORDS}; move details to the reference"
 
