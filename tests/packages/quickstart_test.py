@@ -19,7 +19,8 @@ from tests.packages import chroot
 from tests.packages.chroot import run
 
 QUICKSTART = "examples/quickstart --once"
-ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "kill -9 of the leader", "restarted and caught up")
+ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "Cached reads", "A shared watch", "Metrics", "Service discovery",
+            "kill -9 of the leader", "restarted and caught up")
 USER, USER_ID = "tester", 23790
 # The system shares the host's network to reach Debian's archive, so its tests avoid the ports of the host's tests.
 PORTS = "4000-12000"
