@@ -19,6 +19,16 @@ class References(support.Case):
                 self.assertEqual(path.read_text(encoding="utf-8").splitlines(), text.splitlines(),
                                  f"run packaging/manuals/references.py {CTL.parent}")
 
+    def test_each_command_names_all_of_its_flags(self) -> None:
+        def flags(page: str) -> dict[str, set[str]]:
+            sections = (text.partition("\n") for text in re.split(r"(?m)^##+ ", page))
+            return {command: set(re.findall(r"(?:\| `|: `|, `?)(--[\w-]+)", text)) for command, _, text in sections}
+
+        documented = flags((cluster.ROOT / "docs/commands.md").read_text(encoding="utf-8"))
+        self.assertIn("--initial-cluster", documented["snapshot restore"])
+        for command, names in flags("\n".join(references.commands_page(CTL))).items():
+            self.assertEqual(names - documented[command], set(), command)
+
     def test_no_name_in_the_source_is_missed(self) -> None:
         names = {name for directory in ("common", "etcd", "member", "proxy") for pattern in ("*.cc", "*.h")
                  for file in (cluster.ROOT / directory).rglob(pattern)
