@@ -99,6 +99,17 @@ class Groups(SetupCase):
         self.apply(SECOND)
         self.eventually(f"curl -sS http://{WEB}:23790/debug/upstreams", f"{SECOND}:2379")
 
+    def test_the_manual_finds_a_service_and_reads_a_key(self) -> None:
+        self.found()
+        self.sh(manual.blocks("production.md", "Users")[0].replace("10.0.0.1", FIRST))
+        self.sh(manual.blocks("hosts.md", "Create a group")[0])
+        self.start(WEB, "web", "web")
+        self.start(OTHER, "web")
+        self.eventually(manual.blocks("hosts.md", "Find a service")[0].replace("127.0.0.1", OTHER), WEB)
+        create, read = manual.blocks("hosts.md", "Read a key")
+        self.sh(create.replace("add web", "add web:secret"))
+        self.assertEqual(self.sh(read.replace("127.0.0.1", OTHER).replace("-u web", "-sS -u web:secret")), "hello")
+
     def test_changing_services(self) -> None:
         self.found()
         self.group("web --services web,api")
