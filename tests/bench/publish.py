@@ -21,10 +21,11 @@ RESPONSES, DELETE, KUBERNETES = "Large responses", "Large delete", "Kubernetes"
 WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
+CACHING, DNS = "Caching without configuration", "DNS under dnsperf"
 # The sections whose tables are published unchanged, by the name in the marker.
-COPIED = {"kubernetes": KUBERNETES, "writes": WRITES, "etcd_tool": ETCD_TOOL, "proxy": FORWARDED, "responses": RESPONSES,
-          "delete": DELETE, "largest": LARGEST, "caching": "Caching without configuration", "fleet": "Fleet",
-          "dns": "DNS under dnsperf", "cold": "A database larger than memory"}
+COPIED = {"kubernetes": KUBERNETES, "proxy": FORWARDED, "responses": RESPONSES, "delete": DELETE, "largest": LARGEST,
+          "fleet": "Fleet", "dns": DNS, "cold": "A database larger than memory"}
+SET_UPS, CACHING_PROXIES = ("plain", "production"), ("gatehouse", "forwarding", "etcd")
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
 Selection = tuple[str, ...]
@@ -82,10 +83,10 @@ class Results:
         """All tables of a section, unchanged."""
         return "\n".join(re.findall(r"(?m)(?:^\|.*\n)+", self.sections.get(section, ""))) or MISSING + "\n"
 
-    def sources(self, *sections: str) -> str:
-        """The command, date and commits of each section."""
-        return "".join(f"\nMeasured with {line}.\n" for section in sections
-                       for line in re.findall(r"(?m)^- (`.*)", self.sections.get(section, ""))[:1])
+    def server(self, section: str, name: str) -> str:
+        """A server's name, followed by its version if the section has one."""
+        found = re.search(rf"{name} \d[\d.]+", self.sections.get(section, ""))
+        return found[0] if found else name
 
     def figure(self, selection: Selection, row: int, column: int) -> str:
         try:
@@ -119,18 +120,82 @@ def table(head: list[str], rows: list[list[str]]) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in [head, ["---", *["---:"] * (len(head) - 1)], *rows])
 
 
+def median(figure: str) -> str:
+    return figure.partition(" (")[0]
+
+
 def summary(results: Results) -> str:
-    etcd = re.search(r"etcd \d[\d.]+", results.sections.get(WRITES, ""))
-    rate = next((row[0] for row in results.rows(KUBERNETES)[2:]), "a fixed rate")
-    return table(["Median (range of the rounds)", "Gatehouse", etcd[0] if etcd else "etcd"], [
-        results.down((f"Kubernetes at {rate}, three members, mutual TLS: CPU per write, µs", KUBERNETES, rate), 1),
-        results.down(("The same: p99 latency, ms", KUBERNETES, rate), 2),
+    return table(["Members: median (range)", "gatehouse-member", results.server(WRITES, "etcd")], [
         results.down((f"{FIXED_PUTS}, three members: CPU per put, µs", WRITES, FIXED_PUTS), 3),
         results.down(("The same: p99 latency, ms", WRITES, FIXED_PUTS), 2),
-        results.down(("Puts per second, three members, 256 in flight", WRITES, SATURATED_PUTS), 1),
         results.rates(("Puts per second, one member, 256 in flight", ONE, "put", "16 x 16")),
-        results.rates(("Linearizable gets per second, one member, 256 in flight", ONE, "get, linearizable", "16 x 16")),
-        *(results.across(each) for each in (FAILOVER, *MEMORY))])
+        *(results.across(each) for each in (FAILOVER, MEMORY[0]))])
+
+
+def caching_figures(results: Results, set_up: str, load: str, proxy: str) -> list[str]:
+    """The share from memory or the number of watchers, then the members' calls, stream messages and CPU time per second."""
+    rows = results.rows(CACHING, set_up, load, proxy)
+    if not rows:
+        return [MISSING] * 4
+    saved, calls, received, sent, cpu = rows[0]
+    all_calls = sum(float(rate) for rate in re.findall(r"\d+\.\d+", calls))
+    return [saved, f"{all_calls:.1f}", f"{float(received) + float(sent):.1f}", cpu]
+
+
+def proxy_summary(results: Results) -> str:
+    proxies = ["gatehouse-proxy", results.server(FORWARDED, "etcd grpc-proxy"), results.server(FORWARDED, "HAProxy")]
+
+    def forwarded(label: str, load: str) -> list[str]:
+        return [label, *(median(results.figure((label, FORWARDED, load, proxy), 0, 0)) for proxy in proxies), ""]
+
+    def cached(label: str, load: str, column: int) -> list[str]:
+        return [label, *(caching_figures(results, "plain", load, proxy)[column] for proxy in ("gatehouse", "etcd")), "", ""]
+
+    # Of the comparisons with Consul, only this one is fair: its fleet saturated the machine.
+    *dns, consul = results.down(("CPU per DNS query (A), µs", DNS, "A"), 2)
+    return table(["Proxies", *proxies, "Consul"], [
+        forwarded("Forwarded gets per second, one client", "Get, 1 × 1"),
+        forwarded("Forwarded gets per second, 256 in flight", "Get, 16 × 16"),
+        [*results.down(("Events per second to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"), 1), "", ""],
+        cached("Watches on the members for 1,000 watchers of ten prefixes", "watches", 0),
+        [*dns, "", "", consul],
+        cached("Calls per second to the members for 40 cached reads per second", "reads", 1)])
+
+
+def caching(results: Results) -> str:
+    def row(set_up: str, load: str) -> list[str]:
+        columns = zip(*(caching_figures(results, set_up, load, proxy) for proxy in CACHING_PROXIES))
+        return [f"{set_up}, {load}", *(" / ".join(filter(None, column)) for column in columns)]
+
+    costs = ["Calls/s", "Stream messages/s", "CPU, ms/s"]
+    return "\n".join([
+        table(["Load", "% from memory", *costs],
+              [row(set_up, load) for set_up in SET_UPS for load in ("idle", "reads", "reads and writes")]),
+        table(["Load", "Watchers on members", *costs], [row(set_up, "watches") for set_up in SET_UPS]),
+        table(["A million keys, each read once", "% from memory", "Mirrors, MiB", "Peak RSS, MiB", "Proxy's CPU, µs", "Members' CPU, µs"],
+              [results.across((set_up, CACHING, set_up, "gatehouse"), 5) for set_up in SET_UPS])])
+
+
+def spread_table(results: Results, section: str) -> str:
+    """The section's first table, with both servers of a workload in one row. Only the rates keep their ranges."""
+    lines = results.rows(section)
+    if not lines:
+        return MISSING + "\n"
+    head = lines[0]
+    rows = []
+    for load in dict.fromkeys(line[0] for line in lines[2:] if len(line) == len(head)):
+        rates, *others = (results.down((load, section, load), column) for column in range(1, len(head) - 1))
+        rows.append(rates + [" / ".join(map(median, other[1:])) for other in others])
+    return table(["Workload", "Gatehouse, per second", "etcd, per second", *head[3:]], rows)
+
+
+def sources(results: Results) -> str:
+    """The scripts, grouped by the date and machine of their run."""
+    runs: dict[str, list[str]] = {}
+    for text in results.sections.values():
+        if found := re.search(r"(?m)^- `tests/bench/(\S+).*`, ([\d-]+).*\n- (.*), Linux", text):
+            runs.setdefault(f"{found[2]}, {found[3]}", []).append(f"`{found[1]}`")
+    return "".join(f"- {run}: {', '.join(scripts)}\n" for run, scripts in runs.items())
 
 
 def load_table(results: Results, loads: Sequence[Selection]) -> str:
@@ -141,12 +206,17 @@ def load_table(results: Results, loads: Sequence[Selection]) -> str:
 def tables(results: Results) -> dict[str, str]:
     return {
         "summary": summary(results),
-        "members": load_table(results, MEMBER_LOADS) + results.sources(ONE, THREE),
-        "mirrors": load_table(results, MIRROR_LOADS) + results.sources(MIRRORS),
+        "proxy_summary": proxy_summary(results),
+        "writes": spread_table(results, WRITES),
+        "etcd_tool": spread_table(results, ETCD_TOOL),
+        "caching": caching(results),
+        "sources": sources(results),
+        "members": load_table(results, MEMBER_LOADS),
+        "mirrors": load_table(results, MIRROR_LOADS),
         "recovery": table(["", "Gatehouse", "etcd"], [results.across(each) for each in RECOVERY]),
         "tls": table(["Server CPU, µs", "mbed TLS build", "OpenSSL build", "etcd"],
-                     [results.across(cost, 3) for cost in TLS_COSTS]) + results.sources(TLS),
-        **{name: results.tables(section) + results.sources(section) for name, section in COPIED.items()},
+                     [results.across(cost, 3) for cost in TLS_COSTS]),
+        **{name: results.tables(section) for name, section in COPIED.items()},
     }
 
 

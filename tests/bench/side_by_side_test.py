@@ -69,9 +69,15 @@ class RecordTest(unittest.TestCase):
             return [spread.of_load({"requests_per_s": 200, "p99_us": cost * 10, "server_cpu_us_each": cost}) for cost in costs]
         lines = spread.table({publish.FIXED_PUTS: {"Gatehouse": rounds(300, 100, 150), "etcd 9.9.9": rounds(900, 2000, 1000)}})
         summary = publish.summary(publish.Results("\n".join([f"## {publish.WRITES}", *lines])))
-        self.assertIn("| Gatehouse | etcd 9.9.9 |", summary)
+        self.assertIn("| gatehouse-member | etcd 9.9.9 |", summary)
         self.assertIn("CPU per put, µs | 150 (100–300) | 1,000 (900–2,000) |", summary)
         self.assertIn("p99 latency, ms | 1.50 (1.00–3.00) | 10.0 (9.00–20.0) |", summary)
+
+    def test_calls_and_messages_of_a_caching_run_are_summed(self) -> None:
+        results = publish.Results(f"## {publish.CACHING}\n| plain | reads | gatehouse | 99 | Put 5.0, Range 1.5 | 1.0 | 2.5 | 13.5 |\n"
+                                  "| plain | reads | etcd | 100 | none | 0.0 | 0.0 | 12.7 |\n")
+        self.assertEqual(publish.caching_figures(results, "plain", "reads", "gatehouse"), ["99", "6.5", "3.5", "13.5"])
+        self.assertIn("cached reads per second | 6.5 | 0.0 |", publish.proxy_summary(results))
 
     def test_only_the_outputs_may_be_uncommitted(self) -> None:
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

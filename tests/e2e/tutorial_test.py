@@ -24,6 +24,12 @@ def steps(page: str) -> list[tuple[str, str]]:
     return re.findall(r"(?m)^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", session)
 
 
+def script_for(command: str) -> str:
+    # A service is registered after its first check, which a script can outrun but a reader cannot.
+    wait = f"until [[ $({command}) ]]; do sleep 0.1; done\n" if command.startswith("dig ") else ""
+    return f"{wait}{command}\n(($? == 0)) || exit 1\necho '{DONE}'\n"
+
+
 class Pages(support.Case):
     def follow(self, page: str) -> None:
         commands = steps(page)
@@ -34,7 +40,7 @@ class Pages(support.Case):
                     "gatehousectl": GATEHOUSECTL}
         for name, program in programs.items():
             (work / name).symlink_to(os.path.abspath(program))
-        script = "".join(f"{command}\n(($? == 0)) || exit 1\necho '{DONE}'\n" for command, _ in commands)
+        script = "".join(script_for(command) for command, _ in commands)
         with open(work / "out", "w") as out, open(work / "err", "w") as err:
             shell = subprocess.Popen([*cluster.DIE_WITH_PARENT, "bash", "-c", script], cwd=work, start_new_session=True,
                                      env={"PATH": f"{work}:{os.defpath}"}, stdin=subprocess.DEVNULL, stdout=out, stderr=err)
@@ -53,14 +59,19 @@ class Pages(support.Case):
 
     def test_tutorial(self) -> None:
         page = (cluster.ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
-        port = re.compile(r"\b\d{5}\b")
+        port = re.compile(r"\b(\d{5}|1053)\b")
         free = {printed: str(cluster.free_port()) for printed in set(port.findall(page))}
         self.follow(port.sub(lambda found: free[found[0]], page))
 
     def test_readme(self) -> None:
-        members = self.enterContext(cluster.EtcdCluster(1, self.scratch(), kind=cluster.OURS))
-        proxy = self.proxy(members.endpoints)
-        self.follow((cluster.ROOT / "README.md").read_text(encoding="utf-8").replace("127.0.0.1:23790", proxy.endpoint))
+        """Its examples need what the quickstart starts: three members, and a proxy that serves DNS."""
+        members = self.enterContext(cluster.EtcdCluster(3, self.scratch(), ["--autopilot"], kind=cluster.OURS))
+        dns_port = str(cluster.free_port())
+        proxy = self.proxy(members.endpoints, "--advertise-client-url=", f"--dns-addr=127.0.0.1:{dns_port}",
+                           "--dns-zones=cluster.local", "--services-address=127.0.0.1")
+        ports = {"23790": proxy.endpoint.rpartition(":")[2], "1053": dns_port}
+        page = (cluster.ROOT / "README.md").read_text(encoding="utf-8")
+        self.follow(re.sub("|".join(ports), lambda found: ports[found[0]], page))
 
 
 if __name__ == "__main__":
