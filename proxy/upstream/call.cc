@@ -122,6 +122,7 @@ void Call::on_message(std::string_view message) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
   }
   answered();
+  endpoint_->on_received();
   endpoint_->on_response();
   if (is_write()) endpoint_->on_written(etcd::header_revision(message));
   responding_ = true;
@@ -131,6 +132,7 @@ void Call::on_message(std::string_view message) {
 
 // The call stays movable until the last part, so it is ended if its member hangs halfway.
 void Call::on_part(std::string_view bytes, size_t remaining) {
+  endpoint_->on_received();
   if (kind_.stream) return handler_.on_part(bytes, remaining);
   progress_us_ = upstream_.executor().now_us();
   if (!first_part_us_) first_part_us_ = progress_us_;

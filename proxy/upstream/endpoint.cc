@@ -224,6 +224,15 @@ void Endpoint::note_progress(uint64_t& highest, uint64_t seen) {
   progress_expires_ms_ = executor_.now_ms() + LagMonitor::kLagMs;
 }
 
+bool Endpoint::making_progress() const {
+  const uint64_t now = executor_.now_ms();
+  if (now < progress_expires_ms_) return true;
+  if (!connected() || probe_ended_ms_ >= progress_expires_ms_) return false;
+  // A busy member's Status waits behind its other responses.
+  const bool probing = !probe_timer_.armed();
+  return !probing || now < std::max(probed_ms_, received_ms_) + LagMonitor::kLagMs;
+}
+
 bool Endpoint::in_same_term(const Call& call) const {
   return call.term_ != 0 && call.term_ == term();
 }
@@ -354,6 +363,7 @@ void Endpoint::probe() {
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
   probe_timer_.arm(options_.probe_interval_ms);
   if (result.status.code() == StatusCode::kDeadlineExceeded && connection_.uploading()) return;
+  probe_ended_ms_ = executor_.now_ms();
   status_.reset();
   awaits_first_probe_ = false;
   if (result.executed != rpc::Executed::kYes || result.status.code() == StatusCode::kUnavailable) {

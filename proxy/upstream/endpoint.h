@@ -114,8 +114,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // --- For the LagMonitor.
   bool lagging() const { return lagging_; }
   bool impaired() const { return lagging_ || stalled_; }
-  // Its applied index or revision has grown within LagMonitor::kLagMs.
-  bool making_progress() const { return executor_.now_ms() < progress_expires_ms_; }
+  // Its applied index or revision has grown within LagMonitor::kLagMs, or may have: the Status
+  // that would tell is still to come, and the member has not fallen silent.
+  bool making_progress() const;
   // How long the last answered probe took.
   uint64_t status_took_ms() const { return status_took_us_ / 1000; }
   void set_lagging(bool lagging) { set_impairment(lagging, stalled_); }
@@ -161,6 +162,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool on_call_ended(Call& call, const rpc::CallResult* result);
   // It has answered a write at this revision.
   void on_written(int64_t revision) { note_progress(revision_, static_cast<uint64_t>(revision)); }
+  // A response, or a part of one, has arrived.
+  void on_received() { received_ms_ = executor_.now_ms(); }
   void eject(const Status& why);
 
  private:
@@ -235,6 +238,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   StatusProbe status_probe_;
   uint64_t probed_us_ = 0;
   uint64_t probed_ms_ = 0;
+  uint64_t probe_ended_ms_ = 0;
+  uint64_t received_ms_ = 0;
   // This loop's last result. Empty if that probe failed, or if the next one must not be skipped.
   std::optional<SharedProbes::Probe> own_probe_;
   env::Timer silence_timer_;

@@ -26,6 +26,17 @@ struct ImpairedMember : ::testing::Test {
   void start_slow_writes() {
     for (Recorder& write : writes) cluster.unary(write, kWrite, answering_after(7000));
   }
+  void delay(const std::string& member, uint64_t one_way_ms) {
+    cluster.rig.network.set_link({.delay_ms = one_way_ms});
+    cluster.rig.network.reset_all(member);
+    cluster.rig.sim.advance(5000);
+  }
+  void apply_entries_for(uint64_t ms) {
+    for (uint64_t passed = 0; passed < ms; passed += 100) {
+      ++cluster.applied_index;
+      cluster.rig.sim.advance(100);
+    }
+  }
   static ptrdiff_t ended(const std::array<Recorder, 3>& calls) {
     return std::count_if(calls.begin(), calls.end(), [](const auto& c) { return c.finished(); });
   }
@@ -68,11 +79,7 @@ TEST_F(ImpairedMember, IsNotTestedUntilItsStreamsHaveMissedSomething) {
 
 TEST_F(ImpairedMember, IsNotSoughtForeverWhenEveryResponseIsSlow) {
   uint64_t delay_ms = 250;
-  for (const std::string& member : kMembers) {
-    cluster.rig.network.set_link({.delay_ms = delay_ms += 40});
-    cluster.rig.network.reset_all(member);
-    cluster.rig.sim.advance(5000);
-  }
+  for (const std::string& member : kMembers) delay(member, delay_ms += 40);
   open_streams();
   cluster.rig.sim.advance(5000);
   cluster.ranges.clear();
@@ -121,6 +128,38 @@ TEST_F(ImpairedMember, KeepsItsWritesWhileItAppliesEntries) {
   EXPECT_EQ(ended(streams), 1);
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
   cluster.rig.sim.advance(1500);
+  EXPECT_EQ(ended(writes), 1);
+}
+
+TEST_F(ImpairedMember, KeepsItsWritesBetweenInfrequentProbes) {
+  for (const std::string& member : kMembers) delay(member, 300);
+  apply_entries_for(10'000);
+  cluster.failing = {"m2:1"};
+  for (Recorder& write : writes) cluster.unary(write, kWrite, answering_after(12'000));
+  apply_entries_for(13'000);
+  EXPECT_EQ(cluster.started("m2:1"), 1);
+  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
+}
+
+TEST_F(ImpairedMember, KeepsItsWritesWhileItsStatusIsLateAndOtherResponsesArrive) {
+  delay("m2:1", 700);
+  const int statuses = cluster.statuses["m2:1"];
+  for (int i = 0; i < 100 && cluster.statuses["m2:1"] == statuses; ++i) apply_entries_for(100);
+  cluster.failing = {"m2:1"};
+  std::array<Recorder, 120> many;
+  uint64_t after_ms = 0;
+  for (Recorder& write : many) cluster.unary(write, kWrite, answering_after(after_ms += 50));
+  apply_entries_for(8000);
+  EXPECT_EQ(cluster.started("m2:1"), 40);
+  for (const Recorder& write : many) ASSERT_EQ(write.status(), "OK");
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+}
+
+TEST_F(ImpairedMember, LosesItsWritesIfItFallsSilentAfterMakingProgress) {
+  apply_entries_for(3000);
+  start_slow_writes();
+  cluster.rig.network.partition("client", "m2:1");
+  apply_entries_for(1500);
   EXPECT_EQ(ended(writes), 1);
 }
 
