@@ -19,12 +19,6 @@ constexpr uint64_t kReadMs = 20;
 // How long the other loops wait for a shared probe that is due.
 uint64_t slack_ms(uint64_t interval_ms) { return std::min(LagMonitor::kRoundMs, interval_ms / 2); }
 
-// Only a proxy that probes less often than by default takes turns, and well within a lease's TTL.
-uint64_t dial_turn_ms(uint64_t interval_ms) {
-  constexpr uint64_t kLongestMs = 4000;
-  return interval_ms > Options().probe_interval_ms ? std::min(interval_ms / 2, kLongestMs) : 0;
-}
-
 rpc::SubchannelOptions with_verification(rpc::SubchannelOptions options) {
   options.verify_connections = true;
   return options;
@@ -44,13 +38,7 @@ Endpoint::Endpoint(Upstream& upstream, std::string address)
       tells_health_(options_.tell_health),
       dialer_(upstream.dialer_for_(address_),
               options_.fallback_dialer_for ? options_.fallback_dialer_for(address_) : nullptr),
-      staggered_dialer_(executor_, dialer_, dial_turn_ms(options_.probe_interval_ms),
-                        [this] {
-                          return std::ranges::any_of(upstream_.endpoints_, [this](const auto& e) {
-                            return e.get() != this && e->staggered_dialer_.has_turn();
-                          });
-                        }),
-      connection_(executor_, staggered_dialer_, upstream.entropy(), address_,
+      connection_(executor_, dialer_, upstream.entropy(), address_,
                   with_verification(options_.connection_for(address_)), this),
       read_probe_(executor_, connection_, options_.account, [this] { publish_probe(); }),
       probe_timer_(executor_, [this] { probe(); }),

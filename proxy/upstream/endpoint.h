@@ -39,7 +39,6 @@
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
 #include "proxy/upstream/shared_probes.h"
-#include "proxy/upstream/staggered_dialer.h"
 #include "proxy/upstream/status_probe.h"
 #include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
@@ -229,7 +228,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   uint64_t member_id_ = 0;    // as last reported; 0: unknown
   std::string wrong_server_;  // found at the remembered address, and not logged yet
   EndpointDialer dialer_;
-  StaggeredDialer staggered_dialer_;
   rpc::Subchannel connection_;
   TokenRefresher tokens_{executor_, connection_};
   uint64_t number_ = kAnyConnection;
