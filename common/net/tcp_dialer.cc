@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/mutex.h"
 #include "common/loop/connect.h"
@@ -69,6 +70,8 @@ struct DialTarget {
   uint64_t deadline_ms = 0;
   uint64_t min_handshake_ms = 0;
   bool may_recall = false;  // the last address of the name
+  // That address is a last resort, for a server with a verified certificate for exactly this name.
+  bool certificate_may_prove = false;
   ServerCheck check;
   uint32_t unacknowledged_ms = 0;
   std::optional<size_t> turn;  // see Dialer::dial_in_turn()
@@ -119,26 +122,19 @@ class DialPath {
     if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, hop.port); ip.ok()) {
       return connect({*ip});
     }
-    const auto on_resolved = [this](Result<std::vector<loop::SocketAddress>> addresses,
-                                    bool remembered = false) {
-      if (!addresses.ok()) return finish(addresses.status());
-      remembered_ = remembered;
-      if (!proxy_) {
-        target_.resolved_ips.clear();
-        for (const auto& each : *addresses) target_.resolved_ips.push_back(each.host());
-      }
-      if (target_.turn) {
-        // Nameservers rotate their answers too.
-        std::ranges::sort(*addresses, {}, &loop::SocketAddress::host);
-        const auto first = static_cast<ptrdiff_t>(*target_.turn % addresses->size());
-        std::ranges::rotate(*addresses, addresses->begin() + first);
-      }
-      connect(*std::move(addresses));
-    };
     // An HTTP proxy gets its password before any check could run.
-    attempt_ = target_.may_recall && !proxy_
-                   ? loop::resolve_or_recall(loop_, host, hop.port, on_resolved)
-                   : loop::resolve(loop_, host, hop.port, on_resolved);
+    if (proxy_ || !(target_.may_recall || target_.certificate_may_prove)) {
+      attempt_ = loop::resolve(loop_, host, hop.port,
+                               [this](Resolved found) { on_resolved(std::move(found)); });
+      return;
+    }
+    attempt_ = loop::resolve_or_recall(loop_, host, hop.port,
+                                       [this, host](Resolved found, bool remembered) {
+                                         if (remembered && target_.certificate_may_prove)
+                                           return await_lookup(host, std::move(found));
+                                         remembered_ = remembered;
+                                         on_resolved(std::move(found));
+                                       });
   }
 
   void finish(const Status& status) {
@@ -157,9 +153,39 @@ class DialPath {
   }
 
  private:
+  using Resolved = Result<std::vector<loop::SocketAddress>>;
+
   uint64_t left_ms() const {
     const uint64_t now = loop_.now_ms();
     return target_.deadline_ms > now ? target_.deadline_ms - now : 0;
+  }
+
+  // A slow answer may have a new address, so it gets half of the remaining time.
+  void await_lookup(const std::string& host, Resolved last) {
+    const auto fall_back = [this, last = std::move(last)] {
+      remembered_ = true;
+      on_resolved(last);
+    };
+    lookup_timer_.emplace(loop_, fall_back).arm(left_ms() / 2);
+    attempt_ = loop::resolve(loop_, host, target_.address.port, [this, fall_back](Resolved found) {
+      lookup_timer_.reset();
+      found.ok() ? on_resolved(std::move(found)) : fall_back();
+    });
+  }
+
+  void on_resolved(Resolved addresses) {
+    if (!addresses.ok()) return finish(addresses.status());
+    if (!proxy_) {
+      target_.resolved_ips.clear();
+      for (const auto& each : *addresses) target_.resolved_ips.push_back(each.host());
+    }
+    if (target_.turn) {
+      // Nameservers rotate their answers too.
+      std::ranges::sort(*addresses, {}, &loop::SocketAddress::host);
+      const auto first = static_cast<ptrdiff_t>(*target_.turn % addresses->size());
+      std::ranges::rotate(*addresses, addresses->begin() + first);
+    }
+    connect(*std::move(addresses));
   }
 
   void connect(std::vector<loop::SocketAddress> addresses) {
@@ -196,13 +222,27 @@ class DialPath {
     Result<std::unique_ptr<tls::Engine>> session = target_.make_tls(target_.server_name);
     if (!session.ok()) return finish(session.status());
     target_.deadline_ms = std::max(target_.deadline_ms, loop_.now_ms() + target_.min_handshake_ms);
+    engine_ = session->get();
     auto secured = std::make_unique<TlsStream>(loop_, std::move(stream_), *std::move(session));
     secured->handshake(left_ms(),
                        [this](const Status& status) { status.ok() ? verify() : finish(status); });
     stream_ = std::move(secured);
   }
 
+  // A wildcard proves nothing, because several clusters may share its certificate.
+  Status check_certified_name() const {
+    const tls::PeerCertificate* const certificate = engine_->peer_certificate();
+    const auto is_host = [this](const std::string& name) {
+      return ascii::equals_ignoring_case(name, target_.address.host);
+    };
+    if (certificate != nullptr && certificate->verified &&
+        std::ranges::any_of(certificate->dns_names, is_host))
+      return {};
+    return unavailable("the server has no verified certificate for exactly this name");
+  }
+
   void verify() {
+    if (remembered_ && target_.certificate_may_prove) return finish(check_certified_name());
     if (!remembered_ || !target_.check) return finish(Status());
     check_ = target_.check(target_.text, *stream_, [this](bool proven) {
       finish(proven ? Status() : unavailable("an unknown server has the name's last address"));
@@ -215,6 +255,8 @@ class DialPath {
   std::optional<HttpProxy> proxy_;
   std::unique_ptr<loop::Attempt> attempt_;
   std::unique_ptr<env::ByteStream> stream_;
+  const tls::Engine* engine_ = nullptr;  // owned by stream_
+  std::optional<env::Timer> lookup_timer_;
   bool remembered_ = false;  // the address is from an earlier lookup
   std::unique_ptr<loop::Attempt> check_;
   std::optional<Status> outcome_;
@@ -261,6 +303,7 @@ class TcpDial final : public Dial {
     GATEHOUSE_RETURN_IF_ERROR(make_tls.status());
     target_.address = *std::move(address);
     target_.make_tls = *std::move(make_tls);
+    target_.certificate_may_prove = target_.make_tls && !options.identifies_server;
     target_.server_name = options.server_name.empty() ? target_.address.host : options.server_name;
     if (options.proxy_variable != ProxyVariable::kNone) {
       const bool https = options.proxy_variable == ProxyVariable::kHttps || target_.make_tls;
@@ -287,6 +330,7 @@ class TcpDial final : public Dial {
     // A peer's closed port is reported at once: a founder relies on being dialed again soon.
     if (direct_->failed() && direct_->remembered() && (direct_->connected() || !target_.check)) {
       target_.may_recall = false;
+      target_.certificate_may_prove = false;
       direct_.emplace(loop_, target_, [this] { timer_.arm(0); }).start();
     }
     const bool has_proxy = may_tunnel_ && proxy_ && proxy_->ok() && !is_loopback(target_.ip);

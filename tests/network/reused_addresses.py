@@ -7,7 +7,7 @@ import time
 
 import grpc
 
-from tests.lib import cluster, etcd_grpc
+from tests.lib import certificates, cluster, etcd_grpc
 from tests.network.deployment import KEEP_ALIVE, eventually
 from tests.network.hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, run
 
@@ -73,6 +73,43 @@ def address_is_reused_while_its_name_fails(site):
 
 def address_is_reused_while_a_search_domain_fails(site):
     yield from clients_meet_another_cluster(site, "db", "corp.test")
+
+
+def certificate_identifies_the_last_address(site):
+    """The server is etcd, which has no history to show."""
+    host, client = site.hosts[0], site.lan.hosts[-1]
+    authority = certificates.make(site.lan.directory / "ca")
+    made = {"own": certificates.make(host.directory / "own", f"DNS:{host.name}", authority),
+            "foreign": certificates.make(host.directory / "foreign", f"DNS:*.{DOMAIN}", authority)}
+
+    @contextlib.contextmanager
+    def serving(name, value):
+        server = site.launch(name, host, cluster.oracle_go_bin() / "etcd", "--unsafe-no-fsync", f"--data-dir={host.directory}/data",
+                             "--listen-client-urls=https://0.0.0.0:2479,http://0.0.0.0:2379", f"--advertise-client-urls=http://{host.name}:2379",
+                             f"--cert-file={made[name].cert}", f"--key-file={made[name].key}")
+        cluster.wait_for(server.writes, "etcd")
+        with contextlib.closing(etcd_grpc.Client(server.endpoint)) as writer:
+            writer.put("cluster", value)
+        yield
+        server.kill()
+
+    def seen(value):
+        return [value_at(proxy) == value.encode(), f"\n{value}" in watch.log()]
+
+    flags = f"--endpoints=https://{host.name}:2479", f"--cacert={authority.ca}", f"--cert={authority.cert}", f"--key={authority.key}"
+    with serving("own", "first"):
+        proxy = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
+                            "--advertise-client-url=", f"--data-dir={site.lan.directory}/proxy", *flags)
+        watch = site.launch("watch", client, site.product.tool, *flags, "watch", "cluster", "--rev=1")
+        yield "the cluster forms", eventually(lambda: all(seen("first"))), True
+        site.lan.serve_names({}, f"--server=/{DOMAIN}/#")
+    with serving("own", "failing"):
+        yield "the proxy and the tool reconnect while DNS fails", eventually(lambda: all(seen("failing")), 20), True
+    with serving("foreign", "foreign"):
+        yield "neither accepts a wildcard", not eventually(lambda: any(seen("foreign")), EXPOSURE_S), True
+    client.use_nameservers(SILENT_NAMESERVER)
+    with serving("own", "silent"):
+        yield "they reconnect while DNS is silent", eventually(lambda: all(seen("silent")), 30), True
 
 
 def list_current_addresses(site, *hosts):
@@ -240,7 +277,7 @@ def founder_loses_its_data_while_dns_is_silent(site):
     site.members.remove(founder)  # etcd may have exited
 
 
-SCENARIOS = (address_is_reused_while_its_name_fails, address_is_reused_while_a_search_domain_fails,
+SCENARIOS = (address_is_reused_while_its_name_fails, address_is_reused_while_a_search_domain_fails, certificate_identifies_the_last_address,
              members_swap_addresses_while_dns_fails, members_swap_addresses_while_dns_is_stale,
              etcd_takes_the_address_of_the_leader, restored_stranger_takes_the_address_of_a_member,
              stranger_takes_one_address_of_a_shared_name, founder_loses_its_data_while_dns_is_silent)
