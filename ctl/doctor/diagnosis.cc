@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <set>
+#include <tuple>
 
 #include "ctl/doctor/exposure.h"
 #include "ctl/doctor/sides.h"
@@ -425,20 +426,21 @@ class Diagnosis {
   }
 
   void check_certificates(double now_unix_s) {
-    std::set<std::pair<double, std::string>> soonest_first;
+    std::set<std::tuple<double, std::string, bool>> soonest_first;
     for (const Expiry& expiry : survey_.expiries) {
-      soonest_first.emplace(expiry.unix_s - now_unix_s, expiry.what);
+      soonest_first.emplace(expiry.unix_s - now_unix_s, expiry.what, expiry.note_only);
     }
-    for (const auto& [left, what] : soonest_first) {
+    for (const auto& [left, what, note_only] : soonest_first) {
       const std::string text = what + (left > 0 ? " expires in " + time_text(left)
                                                 : " expired " + time_text(-left) + " ago");
       if (left > kExpiryNoteDays * kSecondsPerDay) return otherwise_ok("certificates", text);
-      findings_.push_back(
-          {left < kExpiryProblemDays * kSecondsPerDay ? Verdict::kProblem : Verdict::kNote,
-           "certificates", text,
-           std::string("renew it and replace the file, without a restart, as in ") +
-               (left > 0 ? "docs/credentials.md#renew-certificates"
-                         : "docs/credentials.md#expired-certificates")});
+      findings_.push_back({!note_only && left < kExpiryProblemDays * kSecondsPerDay
+                               ? Verdict::kProblem
+                               : Verdict::kNote,
+                           "certificates", text,
+                           std::string("renew it and replace the file, without a restart, as in ") +
+                               (left > 0 ? "docs/credentials.md#renew-certificates"
+                                         : "docs/credentials.md#expired-certificates")});
     }
     if (!members_.empty()) otherwise_ok("certificates", "none seen");
   }

@@ -44,8 +44,9 @@ std::vector<Finding> diagnose_trust(const Survey& survey) {
     for (const auto& [kind, what] : {std::pair("ca", "CAs"), std::pair("crl", "revocations")}) {
       const std::string difference = trust_difference(survey, use, kind, compared);
       if (difference.empty()) continue;
+      // They also differ while a rotation or a revocation is being rolled out.
       findings.push_back(
-          {Verdict::kProblem, "trust",
+          {Verdict::kNote, "trust",
            std::string("the members have different ") + use + ' ' + what + ": " + difference,
            "install the current bundle, or the same CA and CRL files, on every host. A member "
            "reloads them within five seconds, but needs a restart for a new CRL flag"});

@@ -1,7 +1,6 @@
 // changes: prints past changes, and the commands that undo them.
 #include <algorithm>
 #include <cstdio>
-#include <set>
 
 #include "ctl/cli/invocation.h"
 #include "ctl/commands/backup_commands.h"
@@ -108,36 +107,43 @@ std::string name_keys(const std::vector<std::string_view>& keys, size_t limit) {
   return text;
 }
 
-void print_undo(Invocation& in, const ChangeSummary& summary, const Undo& undo) {
+// Scripts run the commands on stdout, and expect one for each burst and nothing else.
+void print_summary_note(Output& out, const std::string& line) {
+  out.flush();
+  std::fprintf(stderr, "%s\n", line.c_str());
+}
+
+void print_undo(Invocation& in, const ChangeSummary& summary, const Undo& undo, bool is_burst) {
   constexpr size_t kNamedOthers = 20;
   constexpr size_t kNamedSkipped = 3;
+  const auto note = [&](const std::string& text) { print_summary_note(in.out, "    # " + text); };
   const Burst& selected = undo.selected;
   const bool analyzed = !summary.totals.empty();
-  std::string title = count_of(selected.keys, "key") + " " + kOperationNames[selected.kind] + "d ";
-  if (undo.changes > selected.keys) title += "by " + count_of(undo.changes, "write") + " ";
-  title += describe_revisions(selected.revisions);
-  if (selected.first_ms != 0) title += " (" + format_backup_time(selected.first_ms) + ")";
-  if (analyzed && undo.restores + undo.deletes == 0) {
-    in.out.line(title + (undo.skipped.empty() ? "; now as before those revisions"
-                                              : "; written again since"));
-    if (undo.selected.kind == KeyChange::kDelete && !undo.others.empty())
-      in.out.line("    # Created in between; see --since-revision: " +
-                  name_keys(undo.others, kNamedSkipped));
+  const bool moot = analyzed && undo.restores + undo.deletes == 0;
+  std::string entry = count_of(selected.keys, "key") + " " + kOperationNames[selected.kind] + "d ";
+  if (!is_burst && undo.changes > selected.keys)
+    entry += "by " + count_of(undo.changes, "write") + " ";
+  entry += describe_revisions(selected.revisions);
+  if (selected.first_ms != 0) entry += " (" + format_backup_time(selected.first_ms) + ")";
+  if (!moot && reverts_others(undo))
+    entry += "; the command also reverts other changes in those revisions";
+  if (!moot || is_burst) entry += "\n    " + undo_command(in, undo, summary.source);
+  is_burst ? in.out.line(entry) : print_summary_note(in.out, entry);
+  if (moot) {
+    note(undo.skipped.empty() ? "Nothing to undo: now as before those revisions"
+                              : "Nothing to undo: written again since");
+    if (selected.kind == KeyChange::kDelete && !undo.others.empty())
+      note("Created in between; see --since-revision: " + name_keys(undo.others, kNamedSkipped));
     return;
   }
-  in.out.line(title + (reverts_others(undo)
-                           ? "; the command also reverts other changes in those revisions"
-                           : ""));
-  in.out.line("    " + undo_command(in, undo, summary.source));
   if (analyzed && undo.is_prefix) {
-    in.out.line("    # Restores " + count_of(undo.restores, "key") + " and deletes " +
-                count_of(undo.deletes, "key") + ". The first change was to " +
-                go_quote(undo.first_key));
+    note("Restores " + count_of(undo.restores, "key") + " and deletes " +
+         count_of(undo.deletes, "key") + ". The first change was to " + go_quote(undo.first_key));
   }
   if (!undo.others.empty())
-    in.out.line("    # Also reverts other changes to " + name_keys(undo.others, kNamedOthers));
+    note("Also reverts other changes to " + name_keys(undo.others, kNamedOthers));
   if (!undo.skipped.empty())
-    in.out.line("    # Keeps later writes to " + name_keys(undo.skipped, kNamedSkipped));
+    note("Keeps later writes to " + name_keys(undo.skipped, kNamedSkipped));
 }
 
 void print_change_summary(Invocation& in, const ChangeSummary& summary) {
@@ -149,21 +155,19 @@ void print_change_summary(Invocation& in, const ChangeSummary& summary) {
     return;
   }
   if (!in.flags.boolean("summary")) in.out.line();
-  in.out.line(count_of(summary.changes, "change") + " " + describe_revisions(summary.span) + ".");
-  std::set<std::string> printed;
-  const auto print_section = [&](std::string heading, const std::vector<Undo>& undos) {
-    for (const Undo& undo : undos) {
-      const std::string id = kOperationNames[undo.selected.kind] + undo_command(in, undo, "");
-      if (!printed.insert(id).second) continue;
-      if (!heading.empty()) in.out.line("\n" + std::exchange(heading, {}));
-      print_undo(in, summary, undo);
-    }
+  const auto print_section = [&](const char* heading, const std::vector<Undo>& undos) {
+    if (undos.empty()) return;
+    print_summary_note(in.out, heading);
+    for (const Undo& undo : undos) print_undo(in, summary, undo, /*is_burst=*/false);
+    print_summary_note(in.out, "");
   };
-  print_section("Totals, and the commands that undo them:", summary.totals);
+  if (summary.bursts.size() > 1)
+    print_section("Totals, and the commands that undo them:", summary.totals);
   print_section("The largest directories. Each command undoes only that part:",
                 summary.directories);
-  print_section("The largest bursts, oldest first. Each command undoes only that part:",
-                summary.bursts);
+  in.out.line(count_of(summary.changes, "change") + " " + describe_revisions(summary.span) +
+              ". The largest bursts, oldest first, and the commands that undo them:");
+  for (const Undo& burst : summary.bursts) print_undo(in, summary, burst, /*is_burst=*/true);
 }
 
 void print_change_summary_json(Invocation& in, const ChangeSummary& summary) {

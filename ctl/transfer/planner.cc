@@ -33,7 +33,9 @@ class Planner {
     if (applies_) return {};
     Status status = capacity_.check_request_size(client_);
     if (status.ok()) status = capacity_.check_quota(client_);
-    return status.with_context("nothing was written");
+    if (rehearses_) return status.with_context("nothing was written");
+    if (!status.ok()) warn_user(status.message());
+    return {};
   }
 
   PlanResult run(const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {

@@ -5,9 +5,10 @@ import json
 import random
 import re
 import shlex
+import subprocess
 
 from tests.e2e import backup_support, support
-from tests.e2e.backup_support import call, put, put_all, values
+from tests.e2e.backup_support import call, program, put, put_all, values
 from tests.lib import seeds
 from tests.lib.etcd_rest import b64
 
@@ -22,8 +23,10 @@ class Accidents(backup_support.Case):
     def delete(self, key: str) -> None:
         call(self.server, "kv/deleterange", key=b64(key))
 
-    def summary(self, prefix: str, *flags: object) -> str:
-        return self.ctl(self.server, "changes", prefix, "--prefix", "--summary", *flags)
+    def summary(self, prefix: str, *flags: str, stderr: int = subprocess.STDOUT) -> str:
+        """By default, both streams as a terminal shows them."""
+        return subprocess.check_output([program("gatehousectl"), "--endpoints", self.server.endpoint, "--command-timeout=20s", "--dial-timeout=20s",
+                                        "changes", prefix, "--prefix", "--summary", *flags], stderr=stderr, text=True, timeout=60)
 
     def undo(self, summary: str, title: str) -> set[str]:
         """Applies the command under the first line that matches. Returns the other keys that the summary names for it."""
@@ -73,6 +76,16 @@ class Accidents(backup_support.Case):
             put_all(self.server, dict.fromkeys(keys, value))
         self.undo(self.summary("app/"), "30 keys updated at revision 4")
         self.assertEqual(values(self.server), dict.fromkeys(keys, "good"))
+
+    def test_scripts_read_only_the_bursts(self) -> None:
+        for value in ("first", "good", "bad"):
+            put_all(self.server, {"app/a": value, "app/b": value})
+        expected = ["6 changes in revisions 2 to 4. The largest bursts, oldest first, and the commands that undo them:"]
+        for revision, operation in enumerate(["created", "updated", "updated"], start=2):
+            expected += [f"2 keys {operation} at revision {revision}",
+                         f"    gatehousectl rollback app/ --prefix --to-revision {revision - 1} --if-unchanged-since {revision} "
+                         f"--endpoints={self.server.endpoint}"]
+        self.assertEqual(self.summary("app/", stderr=subprocess.DEVNULL).splitlines(), expected)
 
     def test_one_command_undoes_all_operations(self) -> None:
         wanted = {"app/a/1": "good", "app/b/1": "good"}

@@ -209,7 +209,7 @@ class Export(backup_support.Case):
         for server in servers:
             revision = put(server, "z")
             for size, flags in ((100_000, []), (100_000, ["--yes"]), (3_000_000, [])):
-                output = self.load(server, small + json.dumps({"key": "z", "value": "x" * size}), *flags, code=1)
+                output = self.load(server, small + json.dumps({"key": "z", "value": "x" * size}), *flags, code=1 if flags else 0)
                 self.assertRegex(output, '"z" .* is too large')
             fitting = json.dumps({"key": "z", "value": "x" * 99_970})
             self.load(server, fitting)

@@ -131,6 +131,12 @@ class Fleet(FleetCase):
         wait_for(self.hosts, "the host")
         self.assertIn(f"the certificate of group web on {HOST} (127.0.0.1) expires in", cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1])
 
+    def test_the_certificate_of_another_proxy_does_not_fail_doctor(self):
+        proxy = self.proxy([f"http://{self.member}"], f"--cacert={certificates.make(self.scratch()).ca}", f"--data-dir={self.scratch()}")
+        self.service(proxy, "add", "web", "--check=none")
+        wait_for(self.hosts, "the host")
+        self.assertRegex(cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1], "note +certificates +the certificate of the proxy on")
+
     def test_a_failing_service_is_removed_unless_it_is_drained(self):
         proxy = self.host([], "--services-address=127.0.0.1")
         with socket.create_server(("127.0.0.1", 0)) as server:

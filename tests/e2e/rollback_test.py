@@ -144,7 +144,7 @@ class Rollback(backup_support.Case):
         self.ctl(member, "del", "app/", "--prefix")
         self.ctl(member, "defrag")  # commits, so that the reported size is current
         for flags in ([], ["--yes"]):
-            self.assertIn("does not fit", self.rollback(member, old, *flags, code=1))
+            self.assertIn("does not fit", self.rollback(member, old, *flags, code=1 if flags else 0))
         self.assertEqual((pairs(member), self.ctl(member, "alarm", "list")), ([], ""))
         self.ctl(member, "export", "app/", file, "--to-revision", old)
         self.ctl(member, "compaction", old + 1, "--physical")

@@ -164,7 +164,7 @@ class Procedures(SetupCase):
     def test_doctor_finds_a_host_that_missed_a_bundle(self) -> None:
         def miss_one(difference: str) -> None:
             self.apply(HOSTS[:2])
-            self.eventually(f"cluster/ctl doctor --skip-hashes | grep -E '^problem +trust.*{difference} on member-3(;|$)'", "different")
+            self.eventually(f"cluster/ctl doctor --skip-hashes | grep -E '^note +trust.*{difference} on member-3(;|$)'", "different")
             self.apply(HOSTS[2:])
             self.eventually("cluster/ctl doctor --skip-hashes", "the same CAs and revocations on the 3 members")
 
