@@ -218,7 +218,8 @@ class Unit:
         self.receiver.join()
         self.socket.close()
         for name in self.settings.get("RuntimeDirectory", []):
-            shutil.rmtree(self.chroot.root / "run" / name)
+            if self.settings.get("RuntimeDirectoryPreserve") != ["yes"]:
+                shutil.rmtree(self.chroot.root / "run" / name)
 
     def kill(self):
         if self.process is not None and self.process.poll() is None:
