@@ -82,9 +82,9 @@ class Accidents(backup_support.Case):
             put_all(self.server, {"app/a": value, "app/b": value})
         expected = ["6 changes in revisions 2 to 4. The largest bursts, oldest first, and the commands that undo them:"]
         for revision, operation in enumerate(["created", "updated", "updated"], start=2):
-            expected += [f"2 keys {operation} at revision {revision}",
-                         f"    gatehousectl rollback app/ --prefix --to-revision {revision - 1} --if-unchanged-since {revision} "
-                         f"--endpoints={self.server.endpoint}"]
+            expected.append(f"2 keys {operation} at revision {revision}")
+            expected.append(f"    gatehousectl rollback app/ --prefix --to-revision {revision - 1} --if-unchanged-since {revision} "
+                            f"--endpoints={self.server.endpoint}")
         self.assertEqual(self.summary("app/", stderr=subprocess.DEVNULL).splitlines(), expected)
 
     def test_one_command_undoes_all_operations(self) -> None:
