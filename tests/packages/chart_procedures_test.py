@@ -8,8 +8,10 @@ import yaml
 
 from tests.lib import cluster
 from tests.packages import containers, controllers
+from tests.packages.chroot import run
 
 RELEASE = "9324ee3b"  # 0.3.0
+UNPACK_RELEASE = f"mkdir old; git -c safe.directory='*' -C {cluster.ROOT} archive {RELEASE} packaging/chart dashboards | tar -xC old"
 WAIT = "--wait --wait-for-jobs"
 UPGRADE = "helm upgrade gatehouse packaging/chart --reuse-values"
 CTL = "kubectl exec gatehouse-member-0 -- gatehousectl --command-timeout=30s"
@@ -70,17 +72,30 @@ class Procedures(controllers.Case):
         self.assertGreaterEqual(int(answer["header"]["revision"]), revision + 10**9)
         self.assertRegex(self.shell(f"{CTL} doctor || true"), "(?s)3 of 3 voters healthy.*ok +trust.*ok +authentication")
 
+    def test_a_pinned_image_gets_the_released_pods(self) -> None:
+        def pods(chart: str, values: str) -> dict[str, dict]:
+            objects = yaml.safe_load_all(self.shell(f"helm template gatehouse {chart} --set proxy.enabled=true,{values} 2>/dev/null"))
+            return {each["kind"]: each["spec"]["template"] for each in objects if each and "template" in each.get("spec", {})}
+
+        self.shell(UNPACK_RELEASE)
+        for values in ("image.tag=0.3.0-nonroot", "image.tag=stable,auth.shellImage=registry.example/busybox"):
+            self.assertEqual(pods("packaging/chart", values), pods("old/packaging/chart", values))
+        for values in ("image.tag=", f"image.tag={self.version}-nonroot", "image.tag=stable,auth.shellImage="):
+            self.assertNotIn("initContainers", pods("packaging/chart", values)["Job"]["spec"])
+
     def test_upgrades(self) -> None:
-        self.shell(f"mkdir old; git -c safe.directory='*' -C {cluster.ROOT} archive {RELEASE} packaging/chart dashboards | tar -xC old\n"
+        run("umoci", "tag", "--image", f"{self.layout}:{self.version}-nonroot", "0.3.0-nonroot")  # stands in for the released image
+        self.shell(f"{UNPACK_RELEASE}\n"
                    f"helm install gatehouse old/packaging/chart -f old/packaging/chart/values.yaml --set 'tls.clients={{app}}' {WAIT}\n"
                    f"{CTL} put key kept")
         secrets, first = self.secrets(), self.running["gatehouse-member-0"]
-        self.shell(f"helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values {WAIT}")
-        self.assertEqual(self.secrets(), secrets)
+        self.shell(f"helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values --set image.tag=0.3.0-nonroot {WAIT}")
         self.assertIs(self.running["gatehouse-member-0"], first)
+        self.shell(f"{UPGRADE} --set image.tag= {WAIT}")
+        self.assertIsNot(self.running["gatehouse-member-0"], first)
+        self.assertEqual(self.secrets(), secrets)
         self.assertIn("not changed", self.shell("kubectl logs $(kubectl get job -o name)"))
         self.refuses(f"{UPGRADE} --set nameOverride=other", "cannot be changed")
-        self.assertNotIn("kind: Job", self.shell(f"{UPGRADE} --set image.tag=0.2.0-nonroot --dry-run=server"))
 
         two_ready = "kubectl wait --for=jsonpath={.status.readyReplicas}=2 statefulset/gatehouse-member --timeout=2m"
         self.shell("kubectl label pod gatehouse-member-0 down=true")

@@ -238,7 +238,7 @@ class Chart(workloads.Case):
         self.helm("lint", "--strict", CHART)
         for value in ("member.replica=5", "member.replicas=2", "member.quota=2GB", "member.quota=8Gi", "member.memory=1Gi",
                       "member.env.ETCD_DATA_DIR=/data", "tls.source=vault", "tls.source=secrets", "tls.enabled=false",
-                      "proxy.enabled=yes", "backup.to=/backup", "restore.enabled=true", "restore.snapshot=-", "image.tag=0.2.0-nonroot",
+                      "proxy.enabled=yes", "backup.to=/backup", "restore.enabled=true", "restore.snapshot=-",
                       "tls.passwordClients={a},tls.clients={a}"):
             self.refuses(value, value.partition("=")[0].replace(".", ".*"))
         self.deploy("member.replicas=5")

@@ -38,12 +38,6 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{ list .Release.Revision .Chart.Version .Values | toJson | sha256sum | trunc 8 }}
 {{- end }}
 
-{{/* Not empty if image.tag names an earlier release whose tool has no `auth init`. */}}
-{{- define "gatehouse.oldImage" -}}
-{{- $tag := .Values.image.tag | default "" }}
-{{- if not (hasPrefix .Chart.AppVersion $tag) }}{{ regexFind `^0\.[23]\.0(-nonroot)?$` $tag }}{{ end }}
-{{- end }}
-
 {{- define "gatehouse.scheme" -}}
 {{ ternary "https" "http" .Values.tls.enabled }}
 {{- end }}
@@ -130,10 +124,14 @@ imagePullSecrets:
 {{- toYaml $pod }}
 {{- end }}
 
+{{- define "gatehouse.restricted" -}}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end }}
+
 {{- define "gatehouse.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default (print .Chart.AppVersion "-nonroot")) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{ include "gatehouse.restricted" . }}
 {{- end }}
 
 {{/* (list $ COMPONENT): the variables of the template gatehouse.COMPONENT.env, then those of the value COMPONENT.env. */}}

@@ -44,10 +44,6 @@
 {{- end }}
 
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-member") }}
-{{- $hasUsers := and (dig "spec" "replicas" 0 $installed) (dig "metadata" "annotations" "gatehouse/auth" "" $installed | eq "true") }}
-{{- if and .Values.auth.enabled (include "gatehouse.oldImage" .) (not $hasUsers) }}
-  {{- fail (printf "image.tag: %s cannot create the users for this chart. Clear the tag, or use that release's chart" .Values.image.tag) }}
-{{- end }}
 {{- if and .Release.IsUpgrade (not $installed) }}
   {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
     {{- $notes := .metadata.annotations | default dict }}
