@@ -6,17 +6,20 @@ Usage: record_release.py [--member PATH/gatehouse-member]
 
 import contextlib
 import json
+import os
 import pathlib
 import re
 import subprocess
 import tarfile
 import urllib.request
+from unittest import mock
 
 from tests.cluster import support
 from tests.cluster.released_test import FIRST_PORTS, OLD_REVISION, ReleasedCase, get_as_root
 from tests.cluster.support import MEMBER_BINARY
 from tests.lib import cluster, network
 from tests.lib.cluster import wait_for
+from tests.lib.s3_server import S3Server
 
 DATA = support.WORK / "data"
 
@@ -99,6 +102,31 @@ class Record(ReleasedCase):
                  self.run_at(endpoint, "--user=app:pw2 get /secret", code=1).splitlines()[-1],
                  json.dumps(get_as_root(endpoint, "/v2/keys/dir?recursive=true")["node"]),
                  json.dumps([["db", "i1", False], ["cache", "i1", True]]))
+            self.run_at(endpoint, '--user=root:pw put /skydns/local/cluster/public/a {"host":"10.1.2.3"}')
+            with self.public_dns(DATA, endpoint):
+                wait_for(lambda: list(DATA.glob("dns-mirror/*.mirror")), "the mirror's file")
+
+    def record_group_host(self) -> None:
+        with (self.members(support.WORK / "group", ["one"]) as (endpoint,),
+              self.proxy(endpoint, f"--data-dir={DATA / 'group-host'}", "--services-group=web") as proxy):
+            save("group-host", wait_for(lambda: self.run_at(endpoint, "get --prefix /skydns-hosts/known/"), "the host's record"))
+            for command in ("drain --host", "add job --instance=i3 --port=80 --check=ttl:1s --remove-after=1s"):
+                self.tool("service", *command.split(), f"--proxy={proxy.endpoint}")
+
+    def record_bucket(self) -> None:
+        server = S3Server()
+        self.addCleanup(server.stop)
+        with (mock.patch.dict(os.environ, server.environment),
+              self.members(support.WORK / "s3", ["one"], "--backup-to=s3://backups/bucket") as (endpoint,)):
+            def ends_with_second_head() -> bool:
+                revision = json.loads(self.run_at(endpoint, "put k v -wjson"))["header"]["revision"]
+                wait_for(lambda: b"\ngatehouse_backup_revision %d\n" % revision in cluster.http_get(FIRST_PORTS["one"], "/metrics")[1], "the backup")
+                return "/head2-" in [key for method, key in server.requests if method == "PUT" and "/head" in key][-1]
+
+            wait_for(ends_with_second_head, "a second head")
+        for key, content in server.objects.items():
+            (DATA / key).parent.mkdir(parents=True, exist_ok=True)
+            (DATA / key).write_bytes(content)
 
     def test_record(self) -> None:
         (version,) = re.findall(r"Gatehouse Version: (\S+)", subprocess.check_output([MEMBER_BINARY(), "--version"], text=True))
@@ -107,6 +135,8 @@ class Record(ReleasedCase):
         self.record_one()
         self.record_three()
         self.record_users()
+        self.record_group_host()
+        self.record_bucket()
         (DATA / "VERSION").write_text(f"Gatehouse Version: {version}\n")
         for log in DATA.glob("*.log"):
             log.unlink()

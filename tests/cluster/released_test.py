@@ -15,6 +15,10 @@ record_release.py writes an archive. Those after 0.1.0.tar.xz also hold:
     backup.expected      "verified"; then pairs and leases, restored to the latest revision and to an earlier one
     *-state.expected     from 0.2.0 on: the history's ID, whether checksums cover the database, and the autopilot's pause
     drained-host/        from 0.3.0 on: --data-dir of a proxy whose host is drained, with a service that has metadata
+    group-host/          from 0.4.0 on: --data-dir of a group's proxy, with a drained, failing service that has remove-after
+    group-host.expected  the key and the value of that host's record
+    dns-mirror/          from 0.4.0 on: --mirror-dir of a proxy with --dns-public, under authentication
+    bucket/              from 0.4.0 on: the objects of an S3 backup whose last segment only a head2-SLOT object names
 
 Members go on at the addresses that their data names: in a network namespace of the test's own where one can be made.
 """
@@ -31,7 +35,7 @@ import tempfile
 
 from tests.cluster import support
 from tests.cluster.support import MEMBER_BINARY, Case
-from tests.lib import cluster, network
+from tests.lib import cluster, dns_message, network
 from tests.lib.cluster import wait_for
 
 ARCHIVES = sorted((pathlib.Path(__file__).parent / "released").glob("*.tar.xz"))
@@ -39,7 +43,7 @@ FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130, "users": 271
 OLD_REVISION = 100
 # What the tests open. An archive with anything else needs a new test.
 PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup", "one-state", "three-state",
-         "drained-host"}
+         "drained-host", "group-host", "dns-mirror", "bucket"}
 PIECE = 1 << 20
 
 
@@ -115,6 +119,16 @@ class ReleasedCase(Case):
                 wait_for(lambda port=FIRST_PORTS[name], who=member: who.check_alive() and
                          (cluster.http_get(port, "/health") or (0,))[0] == 200, f"{name} to be healthy")
             yield [f"127.0.0.1:{FIRST_PORTS[name]}" for name in names]
+
+    @contextlib.contextmanager
+    def public_dns(self, data, endpoint):
+        """A proxy that resolves the recorded name."""
+        port = cluster.free_port()
+        with cluster.Proxy([endpoint], MEMBER_BINARY().with_name("gatehouse-proxy"), support.WORK,
+                           ["--user=root:pw", f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local", "--dns-public",
+                            f"--mirror-dir={data / 'dns-mirror'}"]) as proxy:
+            wait_for(lambda: bytes([10, 1, 2, 3]) in dns_message.ask(port, dns_message.question("public.cluster.local")), "the address")
+            yield proxy
 
     def own_state(self, endpoint: str, autopilot: bool) -> dict[str, object]:
         """What a member stores beyond etcd's data."""
@@ -219,6 +233,30 @@ class Released(ReleasedCase):
                 (web,) = wait_for(lambda: get_as_root(proxy.endpoint, "/cluster/services")["instances"], "the service")
             self.assertEqual([web[field] for field in ("instance", "state", "reason", "meta")],
                              ["i2", "drained", "kernel", {"version": "2.1"}])
+
+    def test_group_host(self):
+        for data in self.builds("group-host"):
+            with self.members(pathlib.Path(tempfile.mkdtemp(dir=data)), ["one"]) as (endpoint,):
+                self.tool(f"--endpoints={endpoint}", "put", *(data / "group-host.expected").read_text().splitlines())
+                (host,) = json.loads(self.tool(f"--endpoints={endpoint}", "service", "hosts", "-wjson"))["hosts"]
+                self.assertEqual([host["group"], host["address"]], ["web", "127.0.0.1"])
+                with cluster.Proxy([endpoint], MEMBER_BINARY().with_name("gatehouse-proxy"), data,
+                                   [f"--data-dir={data / 'group-host'}"]) as proxy:
+                    at = f"--proxy={proxy.endpoint}"
+                    wait_for(lambda at=at: "job" in self.tool("service", "list", at), "the service")
+                    self.tool("service", "resume", "--host", at)
+                    wait_for(lambda at=at: "job" not in self.tool("service", "list", at), "its removal")
+
+    def test_dns_mirror(self):
+        for data in self.builds("dns-mirror"):
+            with self.public_dns(data, f"127.0.0.1:{cluster.free_port()}") as proxy:
+                self.assertIn(b"DNS only", cluster.http_get(proxy.port, "/debug/mirrors")[1])
+
+    def test_bucket(self):
+        for data in self.builds("bucket"):
+            self.tool("backup", "verify", data / "bucket")
+            max((data / "bucket").rglob("*.log")).unlink()
+            self.assertIn("problems found in the backup: 1", self.tool("backup", "verify", data / "bucket", code=1))
 
     def test_backup(self):
         for data in self.builds("backup"):
