@@ -54,18 +54,27 @@ check_unused() { # SERVICE
 
 grant() { admin role grant-permission "group-$group" "$1" --prefix "$2"; } # ACCESS PREFIX
 
-# A host cannot renew a lease that has a key which it may not write, and would lose its other services too.
-delete_leased_records() { # SERVICE
+# Writes the keys that the group's hosts have registered to $work/keys.
+find_leased_records() { # SERVICE
+  : >"$work/keys"
   admin get --prefix "/skydns-hosts/alive/$group:" -w fields
   grep '^"Lease" : [^0]' "$work/output" >"$work/leases" || return 0
   admin get --prefix "/skydns/$domain/$1/" -w fields
   grep -E '^"(Key|Lease)" : ' "$work/output" | grep -B 1 -xFf "$work/leases" | sed -En 's|^"Key" : "([A-Za-z0-9/_-]*)"$|\1|p' >"$work/keys"
-  while read -r key; do admin del "$key" </dev/null; done <"$work/keys"
+}
+
+# --services is easily mistaken for a flag that adds a service.
+check_not_serving() { # SERVICE
+  find_leased_records "$1"
+  [ ! -s "$work/keys" ] ||
+    fail "--services omits $1, which has healthy instances in the group $group. List it too, or add --force to remove them from DNS"
 }
 
 withdraw() { # SERVICE
   for prefix in /skydns-status /skydns; do admin role revoke-permission "group-$group" --prefix "$prefix/$domain/$1/"; done
-  delete_leased_records "$1"
+  # A host cannot renew a lease that has a key which it may not write, and would lose its other services too.
+  find_leased_records "$1"
+  while read -r key; do admin del "$key" </dev/null; done <"$work/keys"
   echo "withdrew the service $1 from the group $group"
   admin get --prefix "/skydns/$domain/$1/" --keys-only --limit 1
   [ ! -s "$work/output" ] || warn "$1 has other records, which were kept. To see them: $dir/ctl get --prefix /skydns/$domain/$1/"
@@ -78,6 +87,9 @@ update_group() {
   fi
   contains "$flags" --services || contains "$flags" --no-services || wanted=$before
   for service in $wanted; do contains "$before" "$service" || contains "$flags" --share || check_unused "$service"; done
+  if contains "$flags" --services && ! contains "$flags" --force; then
+    for service in $before; do contains "$wanted" "$service" || check_not_serving "$service"; done
+  fi
 
   mkdir -p "${marker%/*}"
   touch "$marker"
@@ -120,7 +132,11 @@ remove_group() {
 }
 
 run_group() { # DIR
-  if contains "$flags" --remove; then allow_flags --bundles --group --remove; else allow_flags --bundles --group --services --no-services --share; fi
+  if contains "$flags" --remove; then
+    allow_flags --bundles --group --remove
+  else
+    allow_flags --bundles --group --services --no-services --share --force
+  fi
   [ -z "$services" ] || ! contains "$flags" --no-services || fail "--services and --no-services are mutually exclusive"
   check_names
   dir=${1%/}

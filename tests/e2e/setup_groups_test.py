@@ -127,8 +127,11 @@ class Groups(SetupCase):
         self.start(OTHER, "other", "api")
         created = self.created()
         self.sh("cluster/ctl role grant-permission group-web read --prefix /config/")
+        self.assertIn("omits api", self.group("web --services web,new", 1))
         self.assertIn("may register: api web\n", self.group("web"))
-        self.assertIn("may register: web\n", self.group("web --services web"))
+        self.group("web --services web,api,idle")
+        self.assertIn("withdrew the service idle", self.group("web --services web,api"))
+        self.assertIn("may register: web\n", self.group("web --services web --force"))
         self.assertEqual(self.sh(f"cluster/ctl get --prefix {RECORDS}/api/ --keys-only").split(), [f"{RECORDS}/api/other"])
         lease = json.loads(self.sh(f"cluster/ctl get {RECORDS}/web/web -w json"))["kvs"][0]["lease"]
         self.sh(f"{self.client()} {self.login()} lease keep-alive --once {lease:x}; {self.client()} {self.login()} get /config/a")
