@@ -277,6 +277,7 @@ Exit run_service_list(Invocation& in) {
       if (warned.insert(text).second) warn_escaped(text);
     }
   }
+  for (const std::string& error : proxy.rejected_declarations()) warn_escaped(error);
   if (page["left_out"].integer() > 0) {
     warn_escaped("the list is incomplete; upgrade the proxy to see all services");
   }

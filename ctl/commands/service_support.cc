@@ -34,6 +34,14 @@ Exit LocalProxy::list(JsonValue& page) {
   return {kExitError, "the proxy is too busy to list its services; try again"};
 }
 
+std::vector<std::string> LocalProxy::rejected_declarations() {
+  std::vector<std::string> errors;
+  JsonValue page;
+  static_cast<void>(ask({.path = "/debug/declarations"}, page));  // an error has no items
+  for (const JsonValue& item : page["items"].elements()) errors.push_back(item["error"].text());
+  return errors;
+}
+
 Exit LocalProxy::send(httpio::OneRequest::Content request, JsonValue& answer) {
   const Result<std::unique_ptr<Client>> client = Client::connect(options_);
   if (!client.ok()) return failed(client.status(), kExitBadConnection);

@@ -20,6 +20,8 @@ class LocalProxy {
   const ClientOptions& options() const { return options_; }
 
   Exit list(JsonValue& page);
+  // The errors in its files of services and templates. Empty if the proxy does not report them.
+  std::vector<std::string> rejected_declarations();
   // Logs in, if there is a user, and sends the request with the token.
   Exit send(httpio::OneRequest::Content request, JsonValue& answer);
 

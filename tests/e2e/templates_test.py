@@ -10,7 +10,7 @@ import unittest
 from tests.e2e import support
 from tests.e2e.host_agent import AgentCase
 from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import b64, post, try_post
 
 as_root = unittest.skipUnless(os.geteuid() == 0, "templates are taken only from files of root")
@@ -168,6 +168,7 @@ class Templates(AgentCase):
         (directory / "a.yaml").write_text("services: [{name: a, prot: 1}]")
         wait_for(lambda: rejected() == [f"{directory}/a.yaml:1: services[0].prot: unknown key"], "the error")
         self.assertEqual(support.metrics(proxy.port)["gatehouse_proxy_declarations_rejected"], 1)
+        self.assertEqual(cluster.command(GATEHOUSECTL, "service", "list", f"--proxy={proxy.endpoint}"), (0, "", f"Warning: {rejected()[0]}\n"))
         (directory / "a.yaml").write_text("services: [{name: a, check: none}]")
         self.expect(a="healthy")
         self.assertEqual(rejected(), [])
