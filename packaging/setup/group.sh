@@ -141,6 +141,7 @@ run_group() { # DIR
   check_names
   dir=${1%/}
   marker=$dir/state/groups/$group
+  [ -d "$dir" ] || fail "--bundles: the directory $dir does not exist"
   [ -e "$dir/state/started" ] || fail "--group takes the directory of --bundles, after --init"
   lock_directory
   admin auth status
