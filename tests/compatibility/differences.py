@@ -16,6 +16,7 @@ class Accepted:
     name: str
     detail: str  # a regular expression, so that another difference under the same name still fails
     reason: str
+    depends_on_timing: bool = False  # it need not occur in every run
 
     def covers(self, difference: Difference) -> bool:
         return self.name == difference.name and bool(re.search(self.detail, difference.detail, re.DOTALL))
@@ -36,7 +37,7 @@ def judge(found: Sequence[Difference], accepted: Sequence[Accepted]) -> int:
     for entry in accepted:
         if any(map(entry.covers, found)):
             print(f"Accepted: {entry.name}\n  {entry.reason}")
-        else:
+        elif not entry.depends_on_timing:
             problems.append(f"NO LONGER OCCURS: {entry.name}; remove it from tests/compatibility/accepted.py")
     print(*problems, f"{len(found)} differences, {len(problems)} problems", sep="\n")
     return 1 if problems else 0

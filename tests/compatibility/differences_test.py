@@ -40,6 +40,11 @@ class Differences(unittest.TestCase):
                          [Difference("b", "1 -> 2"), Difference("c", "1 -> removed")])
         self.assertRaises(ValueError, between, {}, {})
 
+    def test_a_difference_that_depends_on_timing_may_be_absent(self):
+        accepted = [Accepted("a", "-> 2", "a reason", depends_on_timing=True)]
+        self.assertEqual(judge([], accepted), 0)
+        self.assertEqual(judge([Difference("a", "1 -> 3")], accepted), 1)
+
     def test_exactly_the_accepted_differences_pass(self):
         known, accepted = Difference("a", "1 -> 2"), [Accepted("a", "-> 2", "a reason")]
         self.assertEqual(judge([known], accepted), 0)
