@@ -306,7 +306,9 @@ class Range : public rpc::ServerHandler,
       if (revision <= now) older = mirror_->store.at(revision);
       if (!older) return forward(Forwarded::kRevision);
     }
-    const uint64_t age_ms = reader_.age_ms(*mirror_);
+    uint64_t age_ms = reader_.age_ms(*mirror_);
+    // A member has named the revision since this read began, even if nothing confirms the mirror.
+    if (as_of_ != 0) age_ms = std::min(age_ms, (reader_.executor().now_us() - started_us_) / 1000);
     const uint64_t rested_ms = mirror_->rested_ms();
     const bool rested = rested_ms != 0 && reader_.executor().now_ms() < rested_ms + kOldMs;
     // While nobody lends credentials, or the checks are omitted, a compaction goes unnoticed.

@@ -76,6 +76,15 @@ class Borrowed(AuthCase):
         self.assertEqual(self.front.stop(), 0)
         self.assertEqual(list(copies.glob("*.mirror")), [])
 
+    def test_a_linearizable_read_of_an_idle_mirror_is_not_stale(self):
+        self.start(flags=["--max-stale=3s"])
+        self.admin.put("/app/k", "v")
+        client = self.as_user("app")
+        self.read_until_cached(client, "/app/k")
+        time.sleep(6.5)  # the token is lent for 2 s, and then the mirror ages
+        self.assertEqual(client.value("/app/k"), b"v")
+        self.assertEqual(metric(self.front, "cache_forwarded_total", reason="stale"), 0)
+
     def test_watchers_share_one_watch_and_outlive_all_tokens(self):
         self.start()
         watches = self.coalesced_watches(20)
