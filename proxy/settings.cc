@@ -95,7 +95,8 @@ mirror::MirrorsOptions mirrors_options(const Destination& destination) {
   mirror::MirrorsOptions mirrors{.max_bytes = destination.mirror_max_bytes,
                                  .max_stale_ms = ms(destination.max_stale),
                                  .by_use = destination.mirror_by_use,
-                                 .idle_ms = ms(destination.mirror_idle_timeout)};
+                                 .idle_ms = ms(destination.mirror_idle_timeout),
+                                 .borrow_for_watches = destination.mirror_borrow_for_watches};
   for (const std::string& prefix : destination.mirror_prefixes) {
     mirrors.prefixes.push_back(destination.key_namespace + prefix);
   }

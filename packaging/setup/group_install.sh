@@ -37,6 +37,7 @@ install_group_files() {
 # Written by gatehouse-setup. The other settings are in the configuration file.
 GATEHOUSE_PROXY_CONFIG_FILE=$proxy_file
 GATEHOUSE_PROXY_SERVICES_GROUP=${address#group-}
+GATEHOUSE_PROXY_MIRROR_BORROW_FOR_WATCHES=true
 END
 }
 

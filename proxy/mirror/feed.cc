@@ -156,8 +156,9 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
 
 void Feed::on_list_failed(const Status& why) {
   if (is_denial(why) && mirror_.by_use()) {
-    if (listing_->caller().refused) return list();  // with the next credentials
-    if (!etcd::is_token_error(why.message())) mirror_.set_state(State::kDenied);
+    const bool borrows = mirrors_.may_borrow(mirror_.origin());
+    if (borrows && listing_->caller().refused) return list();  // with the next credentials
+    if (!borrows || !etcd::is_token_error(why.message())) mirror_.set_state(State::kDenied);
     return stop();
   }
   if (is_denial(why)) {

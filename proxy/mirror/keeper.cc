@@ -31,6 +31,10 @@ size_t list_limit(const Demand::Candidate& candidate) {
   return candidate.any_size ? SIZE_MAX : Keeper::kSmallBytes;
 }
 
+Origin origin_of(const Demand::Candidate& candidate) {
+  return candidate.watched ? Origin::kWatchers : Origin::kReads;
+}
+
 bool is_loading(const Mirror& mirror) { return mirror.by_use() && mirror.store.revision() == 0; }
 
 bool has_bound_watchers(const Mirror& mirror) {
@@ -211,7 +215,7 @@ bool Keeper::settle(const Demand::Candidate& candidate) {
   if (const Mirror* const existing = mirror_of(candidate)) return !is_loading(*existing);
   const std::optional<Demand::Candidate> chosen = choose(candidate);
   if (!chosen) return true;
-  const Origin origin = chosen->watched ? Origin::kWatchers : Origin::kReads;
+  const Origin origin = origin_of(*chosen);
   auto mirror = std::make_shared<Mirror>(chosen->extent, origin);
   if (!can_load(*mirror, list_limit(*chosen))) return false;
   mirror->store.set_max_bytes(mirrors_.room_for(*mirror));  // its window does not make it too large
@@ -268,7 +272,7 @@ std::optional<Forwarded> Keeper::rests(const Demand::Candidate& candidate) const
     if (one.reason == Forwarded::kLarge) return list_limit(candidate) <= one.max_list_bytes;
     if (one.reason == Forwarded::kRoom) return one.busy || candidate.busy_count == 0;
     // One client's narrow permission must not deprive another of a mirror.
-    return one.reason != Forwarded::kDenied ||
+    return one.reason != Forwarded::kDenied || !mirrors_.may_borrow(origin_of(candidate)) ||
            !mirrors_.demand.loans.covering(Mirror(candidate.extent).range(), executor_.now_ms());
   });
   return found != resting_.end() ? std::optional(found->reason) : std::nullopt;

@@ -8,7 +8,7 @@
 //   idle         nobody has read or watched it for MirrorsOptions::idle_ms
 //   large        it exceeds Mirrors::room_for(), or kSmallBytes if clients use only a little of it
 //   hot          its events cost the members more than its readers would
-//   denied       neither the proxy nor the client may read all of it
+//   denied       neither the proxy nor a lender may read all of it
 //   credentials  it has stopped for lack of a loan, or authentication was disabled
 //   room         there are too many, or they are too large together, and it is the least used
 //   within       a larger one has its keys

@@ -230,13 +230,18 @@ void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, Mirror* fou
       found->retire();
       demand.keeper.ring();
     } else if (found->serving(/*named=*/true) &&
-               (use != Demand::Use::kWatch || found->takes_watcher_of(range))) {
+               (use != Demand::Use::kWatch || takes_watcher(*found, range))) {
       return demand.loans.lend(metadata, range, now_ms);
     }
   } else if (found != nullptr && !found->unusable()) {
     return;
   }
   demand.note(use, range, metadata, now_ms);
+}
+
+bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched) const {
+  if (mirror.locked_out() || (mirror.borrowed() && !may_borrow(Origin::kWatchers))) return false;
+  return !mirror.binds_watchers() || watched.covers(mirror.range());
 }
 
 std::optional<Caller> Mirrors::lister(const Mirror& mirror, uint64_t now_ms) const {

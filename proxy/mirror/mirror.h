@@ -125,9 +125,6 @@ class Mirror {
   // Watchers outlive their tokens, and then cannot return to a member unnoticed. So with
   // authentication, an automatic mirror takes only watchers of its whole range, and stays for them.
   bool binds_watchers() const { return by_use() && state() == State::kGuarded; }
-  bool takes_watcher_of(const KeyRange& watched) const {
-    return !locked_out() && (!binds_watchers() || watched.covers(range()));
-  }
   // It is not expected to serve again, so its keys may get another mirror.
   bool unusable() const {
     return state() == State::kTooLarge || (by_use() ? stopped() : state() == State::kDenied);
@@ -293,6 +290,9 @@ struct MirrorsOptions {
   uint64_t max_stale_ms = 0;  // 0: however old
   bool by_use = false;        // others are made of what is read often
   uint64_t idle_ms = 300'000;  // how long such a one is kept when nobody uses it
+  // Borrowed mirrors take watchers too. One that has to leave after its token has expired loses its
+  // stream, which it would have kept at a member.
+  bool borrow_for_watches = false;
   // One of `prefixes`, or "". DNS cannot fall back on members, so other mirrors yield to this one.
   std::string dns_prefix;
   bool dns_public = false;
@@ -319,6 +319,12 @@ class Mirrors {
   // A member has accepted a forwarded read or watch. `found` is the mirror of its range, or null.
   void note_forwarded(Demand::Use use, const KeyRange& range, Mirror* found,
                       const rpc::Metadata& metadata, uint64_t now_ms);
+  // Whether clients' credentials may feed a mirror for this purpose.
+  bool may_borrow(Origin purpose) const {
+    return purpose != Origin::kWatchers || options_.borrow_for_watches;
+  }
+  // Whether a watcher of `watched`, which is within the mirror's range, may join it.
+  bool takes_watcher(const Mirror& mirror, const KeyRange& watched) const;
   // Who can list and watch the mirror's range now, and who can at least read some key. There is
   // always one, unless the mirror is borrowed.
   std::optional<Caller> lister(const Mirror& mirror, uint64_t now_ms) const;

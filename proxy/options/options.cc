@@ -411,6 +411,7 @@ class Translator {
             called("mirror") + ": * mirrors all keys and cannot be combined with prefixes");
     }
     options_.mirror_by_use = settings_.boolean("mirror-by-use");
+    options_.mirror_borrow_for_watches = settings_.boolean("mirror-borrow-for-watches");
     options_.mirror_idle_timeout = duration("mirror-idle-timeout");
     options_.mirror_max_bytes = settings_.uint64("mirror-max-bytes");
     if (options_.mirror_max_bytes == 0) {

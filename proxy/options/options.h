@@ -77,6 +77,7 @@ struct Destination {
   // -- mirrors
   std::vector<std::string> mirror_prefixes;  // of keys as clients see them; "": all
   bool mirror_by_use = true;  // others are made of what is read often
+  bool mirror_borrow_for_watches = false;
   std::chrono::milliseconds mirror_idle_timeout{300'000};
   size_t mirror_max_bytes = size_t{1} << 30;
   std::string mirror_dir;  // "": nothing on disk

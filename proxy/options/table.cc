@@ -303,8 +303,11 @@ OptionList mirrors() {
        "comma-separated key prefixes, relative to --namespace, whose reads and watches are served "
        "from memory; * mirrors all keys"},
       {"mirror-by-use", Type::kBool, "true", group,
-       "also mirror repeatedly read or watched keys, if necessary with their clients' credentials, "
+       "also mirror repeatedly read or watched keys, if necessary with their readers' credentials, "
        "using up to a quarter of --mirror-max-bytes"},
+      {"mirror-borrow-for-watches", Type::kBool, "false", group,
+       "coalesce watches of keys that --user may not read, with a client's credentials; clients "
+       "must log in and resume if a watch ends with Unavailable"},
       {.name = "mirror-idle-timeout",
        .type = Type::kDuration,
        .default_text = "5m",

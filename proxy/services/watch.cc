@@ -154,7 +154,8 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
-    return mirror.serving(named_) && mirror.takes_watcher_of({request.key, request.range_end}) &&
+    return mirror.serving(named_) &&
+           service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end}) &&
            mirror.can_reach() && service_.group_of(mirror).reaches(start);
   }
 

@@ -156,7 +156,7 @@ def start_members(stack: contextlib.ExitStack, options: argparse.Namespace, setu
 def command(options: argparse.Namespace, name: str) -> tuple:
     if name == ETCD:
         return (cluster.server_binary(options.etcd),)
-    return options.bin / "gatehouse-proxy", *(["--mirror-by-use=false"] if name == FORWARDING else [])
+    return options.bin / "gatehouse-proxy", "--mirror-by-use=false" if name == FORWARDING else "--mirror-borrow-for-watches"
 
 
 def table(head: Sequence[str], rows: Sequence[Sequence[str]], verdicts: Sequence[str]) -> list[str]:

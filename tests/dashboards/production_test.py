@@ -63,7 +63,7 @@ class Production(SetupCase):
         client.call(etcd_grpc.REVOKE, message(f1=lease))
 
     def read_and_write(self, client: etcd_grpc.Client, turn: int) -> None:
-        """Attracts automatic mirrors: the role proxy may read /skydns/, and those of /app/ borrow the client's token."""
+        """Attracts automatic mirrors: the role proxy may read /skydns/, and those of /app/ borrow a token or are denied."""
         key = f"/{'app' if turn // 10 % 2 else 'skydns'}/{turn // 10}/key"
         watches = [client.watch() for _ in range(4)]
         for watch in watches:
@@ -81,7 +81,8 @@ class Production(SetupCase):
         for host in HOSTS:
             self.install(host)
             self.daemon(MEMBER, environment=self.settings("member", host), name="member")
-        proxies = [self.serving(self.home / "bin/gatehouse-proxy", environment=self.settings("proxy", host)) for host in HOSTS]
+        proxies = [self.serving(self.home / "bin/gatehouse-proxy", *(["--mirror-borrow-for-watches"] if host == HOSTS[0] else []),
+                                environment=self.settings("proxy", host)) for host in HOSTS]
         self.sh("""gatehouse-setup --init cluster; gatehousectl cert issue client app --dir cluster/pki; PATH=cluster:$PATH
             ctl role add app; ctl role grant-permission app readwrite --prefix /; ctl user add app:pw; ctl user grant-role app app""")
         self.start_prometheus()
@@ -98,6 +99,7 @@ class Production(SetupCase):
 
         self.assertEqual(len(self.series("up == 1")), 2 * len(HOSTS))
         for evidence in ('grpc_server_handling_seconds_sum{job="etcd",grpc_method="Lock"} > 10',
+                         'gatehouse_proxy_mirrors_dropped_total{reason="denied"} > 10',
                          'gatehouse_proxy_mirrors_dropped_total{reason="idle"} > 10'):
             self.assertTrue(self.series(evidence), evidence)
         self.assertGreater(proxies[0].log().count('"mirror is loaded","prefix":"/app/'), 10)

@@ -12,6 +12,7 @@ from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
 
+FOR_WATCHES = "--mirror-borrow-for-watches"
 REVOCATION_S = 1.0
 REFUSALS = (Code.PERMISSION_DENIED, Code.UNAUTHENTICATED, Code.INVALID_ARGUMENT)
 
@@ -85,8 +86,30 @@ class Borrowed(AuthCase):
         self.assertEqual(client.value("/app/k"), b"v")
         self.assertEqual(metric(self.front, "cache_forwarded_total", reason="stale"), 0)
 
+    def test_by_default_watchers_outlive_their_tokens_and_a_dropped_mirror(self):
+        self.start(flags=["--mirror-max-bytes=1MiB"])
+        self.admin.put("/app/k", "v")
+        client = self.as_user("app")
+        self.read_until_cached(client, "/app/k")
+        watches = [client.watch() for _ in range(3)]
+        for watch in watches:
+            self.assertFalse(watch.create("/app/k").canceled)
+        self.admin.as_root("auth/user/changepw", name="app", password=PASSWORD)
+        revisions = [self.admin.put("/app/k", "v" * 400_000)]
+        wait_for(lambda: metric(self.front, "mirrors_dropped_total", reason="large") == 1, "the mirror to be dropped")
+        revisions.append(self.admin.put("/app/k", "v"))
+        for watch in watches:
+            self.assertEqual([kv.mod_revision for _, kv, _ in watch.events(2)], revisions)
+
+    def test_by_default_the_proxys_own_user_coalesces_watches(self):
+        self.start(flags=[f"--user=app:{PASSWORD}"])
+        watches = self.coalesced_watches(5)
+        wait_for(lambda: member_watchers(self.admin) == 1, "one watcher at the member")
+        revision = self.admin.put("/app/k", "v")
+        self.assertEqual([watch.events(1)[0][1].mod_revision for watch in watches], [revision] * 5)
+
     def test_watchers_share_one_watch_and_outlive_all_tokens(self):
-        self.start()
+        self.start(flags=[FOR_WATCHES])
         watches = self.coalesced_watches(20)
         wait_for(lambda: member_watchers(self.admin) == 1, "one watcher at the member")
         self.admin.as_root("auth/user/changepw", name="app", password=PASSWORD)
@@ -134,7 +157,7 @@ class Borrowed(AuthCase):
 
     def test_no_key_is_served_to_the_wrong_client(self):
         chance = random.Random(seeds.announce())
-        self.start(flags=chance.choice([[], [f"--user=guest:{PASSWORD}"]]))
+        self.start(flags=[FOR_WATCHES, *chance.choice([[], [f"--user=guest:{PASSWORD}"]])])
         keys = [f"/{directory}/{i}" for directory in "abc" for i in range(4)]
         for key in keys:
             self.admin.put(key, "v")

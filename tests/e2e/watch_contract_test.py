@@ -294,7 +294,7 @@ class Streams(AuthCase):
         self.check(WITH_MIRRORS, auth=True, proxy_flags=[*PROXY_FLAGS, f"--user=app:{PASSWORD}"])
 
     def test_proxy_with_authentication_and_no_user(self) -> None:
-        self.check(WITH_MIRRORS, auth=True, proxy_flags=PROXY_FLAGS)
+        self.check(WITH_MIRRORS, auth=True, proxy_flags=[*PROXY_FLAGS, "--mirror-borrow-for-watches"])
 
 
 class Checker(unittest.TestCase):

@@ -16,9 +16,9 @@ namespace gatehouse::services {
 namespace {
 
 struct Automatic : ::testing::Test {
-  Automatic() {
+  explicit Automatic(const mirror::MirrorsOptions& options = {.by_use = true}) {
     member.add_to(rig.host(testing::kMember).server);
-    proxy = std::make_unique<testing::SmallProxy>(rig, mirror::MirrorsOptions{.by_use = true});
+    proxy = std::make_unique<testing::SmallProxy>(rig, options);
     rig.sim.advance(10);
   }
 
@@ -87,6 +87,14 @@ struct Automatic : ::testing::Test {
   testing::FakeMember member;
   rpc::testing::Rig rig;
   std::unique_ptr<testing::SmallProxy> proxy;
+};
+
+struct BorrowingForWatches : Automatic {
+  BorrowingForWatches() : Automatic({.by_use = true, .borrow_for_watches = true}) {}
+};
+
+struct AutomaticWithLittleMemory : Automatic {
+  AutomaticWithLittleMemory() : Automatic({.max_bytes = 1 << 20, .by_use = true}) {}
 };
 
 TEST_F(Automatic, AKeyReadOnceAMinuteIsServedAlsoInAnOutage) {
@@ -213,7 +221,37 @@ TEST_F(Automatic, AMirrorThatStopsAsAuthenticationIsEnabledIsClosed) {
   EXPECT_EQ(third_read("alice", "/app/k"), "cached v");
 }
 
-TEST_F(Automatic, WritesToANeighborDoNotEndWatchesWhoseTokenHasExpired) {
+TEST_F(AutomaticWithLittleMemory, WatchesOutliveTheirTokenAndTheMirrorOfTheirKey) {
+  enable_authentication();
+  member.put("/app/k", "v");
+  testing::WatchClient client(rig, *proxy, as("alice"));
+  client.create("/app/k");
+  EXPECT_EQ(third_read("bob", "/app/k"), "cached v");
+  client.create("/app/k");
+  rig.sim.advance(10'000);
+  grants.erase("alice");
+  const std::string revision = std::to_string(member.put("/app/k", std::string(400'000, 'v')));
+  rig.sim.advance(3000);
+  EXPECT_EQ(proxy->metrics.dropped.with({"large"}).value(), 1U);
+  const std::string next = std::to_string(member.put("/app/k", "v"));
+  rig.sim.advance(10);
+  EXPECT_EQ(client.told(), "0@" + revision + " 1@" + revision + " 0@" + next + " 1@" + next + " ");
+}
+
+TEST_F(Automatic, WatchersOfADeniedKeyCauseOneAttemptAndHinderNoReader) {
+  enable_authentication();
+  member.put("/app/k", "v");
+  testing::WatchClient client(rig, *proxy, as("alice"));
+  for (int i = 0; i < 10; ++i) {
+    client.create("/app/k");
+    rig.sim.advance(1500);
+  }
+  EXPECT_EQ(proxy->metrics.made.with({"watchers"}).value(), 1U);
+  EXPECT_EQ(member.watchers(), 10U);
+  EXPECT_EQ(third_read("bob", "/app/k"), "cached v");
+}
+
+TEST_F(BorrowingForWatches, WritesToANeighborDoNotEndWatchesWhoseTokenHasExpired) {
   enable_authentication();
   member.put("/app/other", "v");
   EXPECT_EQ(third_read("bob", "/app/", "/app0"), "cached v");
@@ -234,7 +272,7 @@ TEST_F(Automatic, WritesToANeighborDoNotEndWatchesWhoseTokenHasExpired) {
   EXPECT_EQ(client.told(), "0@" + std::to_string(revision) + " ");
 }
 
-TEST_F(Automatic, ARevokedWatcherDoesNotResumeWithAnothersToken) {
+TEST_F(BorrowingForWatches, ARevokedWatcherDoesNotResumeWithAnothersToken) {
   enable_authentication();
   member.put("/app/k", "v");
   EXPECT_EQ(third_read("bob", "/app/k"), "cached v");
@@ -271,7 +309,7 @@ TEST_F(Automatic, ReadsAreForwardedWhileTheLendersTokenDelaysVerification) {
   EXPECT_EQ(read("bob", "/app/k"), "restored");
 }
 
-TEST_F(Automatic, WatchersAreCoalescedAgainAfterTheWatchBreaks) {
+TEST_F(BorrowingForWatches, WatchersAreCoalescedAgainAfterTheWatchBreaks) {
   enable_authentication();
   std::vector<std::unique_ptr<testing::WatchClient>> clients;
   for (const char* token : {"alice", "bob", "bob", "alice"}) {

@@ -110,6 +110,7 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   }
   const bool has_account = options.with_users && !kernel_.one_in(4);
   if (has_account) flags.push_back(std::string("--user=root:") + kPassword);
+  flags.emplace_back("--mirror-borrow-for-watches");
   if (mirrors && kernel_.one_in(2)) flags.emplace_back("--mirror-dir=/mirrors");
   const bool follows_services =
       (has_account || !options.with_users) && !options.watch_streams && kernel_.one_in(3);
