@@ -183,7 +183,7 @@ class DialPath {
       // Nameservers rotate their answers too.
       std::ranges::sort(*addresses, {}, &loop::SocketAddress::host);
       const auto first = static_cast<ptrdiff_t>(*target_.turn % addresses->size());
-      std::ranges::rotate(*addresses, addresses->begin() + first);
+      std::rotate(addresses->begin(), addresses->begin() + first, addresses->end());
     }
     connect(*std::move(addresses));
   }

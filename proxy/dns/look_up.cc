@@ -97,7 +97,7 @@ class LookUp {
     if (answers.size() > kAlwaysFit && has_several_priorities(answers)) {
       // Truncation must not remove the best.
       const size_t first = near ? 0 : query.id % answers.size();
-      std::ranges::rotate(answers, answers.begin() + static_cast<ptrdiff_t>(first));
+      std::rotate(answers.begin(), answers.begin() + static_cast<ptrdiff_t>(first), answers.end());
       std::ranges::stable_sort(answers, {}, priority_of);
       reusable = false;
     } else if (answers.size() > aliases) {

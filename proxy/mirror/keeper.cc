@@ -115,7 +115,8 @@ void Keeper::review() {
   make_room();
   std::ranges::move(mirrors_.demand.take(), std::back_inserter(candidates_));
   // Readers ask again, but watchers do not.
-  std::ranges::stable_partition(candidates_, &Demand::Candidate::watched);
+  std::stable_partition(candidates_.begin(), candidates_.end(),
+                        [](const Demand::Candidate& one) { return one.watched; });
   std::erase_if(candidates_, [this](const Demand::Candidate& one) { return settle(one); });
 }
 

@@ -233,7 +233,8 @@ std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::str
   }
   if (parsed.ok() && parsed->host == kSharedName) {
     hosts = std::vector<HostId>{1, 2, 3};
-    std::ranges::rotate(hosts, hosts.begin() + static_cast<ptrdiff_t>(turn % hosts.size()));
+    std::rotate(hosts.begin(), hosts.begin() + static_cast<ptrdiff_t>(turn % hosts.size()),
+                hosts.end());
   }
   return std::make_unique<Dial>(*this, executor, scheduler_.host(), std::move(hosts),
                                 parsed.ok() ? parsed->port : 0, timeout_ms, std::move(done));
