@@ -130,6 +130,7 @@ class Services {
                  callers_,
                  operations,
                  background_,
+                 background_,
                  api::HeaderWriter(1, 0xab, process.lane().progress().term),
                  views_,
                  points_,
@@ -174,12 +175,12 @@ class Services {
   const replica::Replica::State state_;
   env::SimExecutor& executor_;
   api::ViewCache views_;
-  api::PointReads points_{executor_, views_};
+  env::SimBackgroundPool background_;
+  api::PointReads points_{executor_, views_, background_};
   env::PacedWork lists_{executor_};
   api::RequestLog request_log_{log::Logger(), std::chrono::milliseconds(300)};
   const api::ReadTimes read_times_;
   const api::Callers callers_;
-  env::SimBackgroundPool background_;
   api::Context context_;
   api::Gate gate_;
   rpc::Server services_;  // without the gate
