@@ -1,5 +1,6 @@
 #include "proxy/dry_run.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <set>
@@ -58,14 +59,26 @@ Result<templates::Inputs> read_template_inputs(Options options, const TemplateLi
       options.key_namespace, dns_zones(options).prefix, options.services_domain,
       service_sources(options).host_name, options.services_address};
   templates::Inputs inputs;
+  std::string host_address = options.services_address;
+  // The address may be found after the keys, or never. Templates that do not use it need not wait.
+  const auto stop_if_complete = [&] {
+    if (inputs.empty()) return;
+    for (auto& [destination, input] : inputs) input.host_address = host_address;
+    const auto renders = [&](const templates::TemplateDeclaration& each) {
+      const auto input = inputs.find(each.destination);
+      return input != inputs.end() && templates::render_source(each, input->second).ok();
+    };
+    if (!host_address.empty() || std::ranges::all_of(selected, renders)) loop.stop();
+  };
   templates::InputFeed feed(route.members(), where, selected, {}, [&](templates::Inputs all) {
     inputs.merge(all);
-    loop.stop();
+    stop_if_complete();
   });
   const agent::HostAddress host(
       loop, [&] { return route.members().endpoints(); },
       [&](const std::string& address) {
-        if (options.services_address.empty()) feed.set_host_address(address);
+        if (host_address.empty()) host_address = address;
+        stop_if_complete();
       });
   env::Timer deadline(loop, [&] { loop.stop(); });
   deadline.arm(kDryRunTimeoutS * 1000);

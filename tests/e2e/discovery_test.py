@@ -147,6 +147,16 @@ class Discovery(Case):
         # This command refuses several endpoints, and lists them.
         self.assertIn("[http://localhost:1 http://localhost:2 http://localhost:3]", cluster.command(*words)[2])
 
+    def test_a_dry_run_waits_for_the_hosts_address(self):
+        self.server.silent = True
+        work = self.scratch()
+        (work / "source").write_text("{{host.address}}")
+        template = {"source": f"{work}/source", "destination": f"{work}/file", "keys": "/k/"}
+        (work / "proxy.yaml").write_text(json.dumps({"templates": [template]}))
+        code, out, err = cluster.command(support.PROXY, f"--config-file={work}/proxy.yaml", "--dry-run-template=all",
+                                         f"--endpoints=slow.example.test:1,{self.etcd.endpoints[0]}")
+        self.assertEqual((code, out), (0, "127.0.0.1"), err)
+
     def test_clear_text_needs_insecure_discovery(self):
         self.server.services["_etcd-client._tcp.example.test"] = [(0, 0, self.member_port, "localhost")]
         proxy = self.discover()

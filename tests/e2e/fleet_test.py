@@ -75,7 +75,8 @@ class Names(FleetCase):
         source.write_text("{{host.name}} {{host.address}}")
         file = source.with_name("file")
         config = self.config(templates=[{"source": str(source), "destination": str(file), "keys": "/k/"}])
-        self.assertEqual(cluster.command(support.PROXY, config, f"--endpoints={self.member}", "--dry-run-template=all")[1], f"{HOST} 127.0.0.1")
+        _, out, err = cluster.command(support.PROXY, config, f"--endpoints={self.member}", "--dry-run-template=all")
+        self.assertEqual(out, f"{HOST} 127.0.0.1", err)
         self.proxy([self.member], config)
         wait_for(lambda: file.exists() and file.read_text() == f"{HOST} 127.0.0.1", "the file")
 
