@@ -64,7 +64,7 @@ class Production(SetupCase):
 
     def read_and_write(self, client: etcd_grpc.Client, turn: int) -> None:
         """Attracts automatic mirrors: the role proxy may read /skydns/, and those of /app/ borrow a token or are denied."""
-        key = f"/{'app' if turn // 10 % 2 else 'skydns'}/{turn // 10}/key"
+        key = f"/{'app' if turn // 10 % 2 else 'skydns'}/{id(client)}-{turn // 10}/key"
         watches = [client.watch() for _ in range(4)]
         for watch in watches:
             watch.create(key)
@@ -88,8 +88,9 @@ class Production(SetupCase):
         self.start_prometheus()
 
         self.done = threading.Event()
-        with concurrent.futures.ThreadPoolExecutor(len(HOSTS)) as pool:
-            workers = [pool.submit(self.repeat, *pair) for pair in zip(HOSTS, (self.read_and_write, self.hold, self.hold), strict=True)]
+        jobs = [(HOSTS[0], self.read_and_write), (HOSTS[1], self.read_and_write), (HOSTS[1], self.hold), (HOSTS[2], self.hold)]
+        with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
+            workers = [pool.submit(self.repeat, *job) for job in jobs]
             try:
                 concurrent.futures.wait(workers, DURATION_S, concurrent.futures.FIRST_EXCEPTION)
             finally:
