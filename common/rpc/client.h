@@ -40,6 +40,10 @@ struct CallOptions {
   // For calls that stay in this process (LocalTarget): on whose behalf they are made. Looked at in
   // start() only; null: the target's own.
   const env::PeerInfo* peer = nullptr;
+  // Ends the call with DeadlineExceeded if its transfer makes no progress for this long. 0: never.
+  uint64_t max_silence_ms = 0;
+  // A target that chooses among servers may hold the call while it can reach none of them.
+  bool wait_for_ready = false;
 };
 
 class ClientHandler {

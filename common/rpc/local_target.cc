@@ -183,6 +183,7 @@ class LocalTarget::Call final : private ServerCall {
   const Metadata& metadata() const override { return metadata_; }
   const env::PeerInfo& peer() const override { return own_peer_ ? *own_peer_ : target_.peer_; }
   env::Executor& executor() override { return target_.executor_; }
+  bool in_process() const override { return true; }
   std::optional<uint64_t> deadline_ms() const override { return deadline_ms_; }
 
   void send_initial_metadata(const Metadata& metadata) override {

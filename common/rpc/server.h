@@ -47,6 +47,8 @@ class ServerCall {
   virtual const Metadata& metadata() const = 0;
   virtual const env::PeerInfo& peer() const = 0;
   virtual env::Executor& executor() = 0;
+  // Whether it came through a LocalTarget, as a REST request does, and not from a gRPC client.
+  virtual bool in_process() const = 0;
 
   // Executor::now_ms() at which the client gives up (grpc-timeout), if it said so. The server
   // enforces it: on_cancel.

@@ -63,6 +63,7 @@ class ServerStreamCall final : public http::StreamHandler,
   const Metadata& metadata() const override;
   const env::PeerInfo& peer() const override { return stream_.peer(); }
   env::Executor& executor() override { return executor_; }
+  bool in_process() const override { return false; }
   std::optional<uint64_t> deadline_ms() const override { return deadline_ms_; }
   void send_initial_metadata(const Metadata& metadata) override;
   void send(std::string_view message) override;

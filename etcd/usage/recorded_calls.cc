@@ -53,6 +53,7 @@ class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerC
   const rpc::Metadata& metadata() const override { return call_.metadata(); }
   const env::PeerInfo& peer() const override { return call_.peer(); }
   env::Executor& executor() override { return call_.executor(); }
+  bool in_process() const override { return call_.in_process(); }
   std::optional<uint64_t> deadline_ms() const override { return call_.deadline_ms(); }
   void send_initial_metadata(const rpc::Metadata& initial) override {
     call_.send_initial_metadata(initial);

@@ -44,6 +44,7 @@ class Confined final : public rpc::ServerHandler, private rpc::ServerCall {
   const rpc::Metadata& metadata() const override { return call_.metadata(); }
   const env::PeerInfo& peer() const override { return call_.peer(); }
   env::Executor& executor() override { return call_.executor(); }
+  bool in_process() const override { return call_.in_process(); }
   std::optional<uint64_t> deadline_ms() const override { return call_.deadline_ms(); }
   void send_initial_metadata(const rpc::Metadata& metadata) override {
     if (!finished_) call_.send_initial_metadata(metadata);

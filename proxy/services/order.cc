@@ -67,6 +67,7 @@ class InOrder final : public rpc::ServerHandler, private rpc::ServerCall {
   const rpc::Metadata& metadata() const override { return call_.metadata(); }
   const env::PeerInfo& peer() const override { return call_.peer(); }
   env::Executor& executor() override { return call_.executor(); }
+  bool in_process() const override { return call_.in_process(); }
   std::optional<uint64_t> deadline_ms() const override { return call_.deadline_ms(); }
   bool can_send() const override { return call_.can_send(); }
   void want_message() override { call_.want_message(); }
