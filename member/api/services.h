@@ -14,6 +14,7 @@ void add_cluster(rpc::Server& server, Context& context);
 void add_auth(rpc::Server& server, Context& context);
 
 // For the files of this room.
+void add_keep_alive(rpc::Server& server, Context& context);
 void add_kv_reads(rpc::Server& server, Context& context);
 void add_kv_writes(rpc::Server& server, Context& context);
 
