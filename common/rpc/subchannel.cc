@@ -59,7 +59,14 @@ class Subchannel::Impl final : public HttpCall::Owner,
   ~Impl() override;
 
   std::unique_ptr<ClientCall> start_verified(std::string_view path, const CallOptions& options,
-                                             ClientHandler& handler);
+                                             ClientHandler& handler, bool lasting);
+  CallTarget& lasting() { return lasting_target_; }
+  bool accepts_calls() const {
+    return std::ranges::any_of(connections_, [](const Connection& each) {
+      return each.verified && !each.given_up &&
+             each.link->state() == ClientConnection::State::kReady;
+    });
+  }
   // The target of Subchannel::unverified().
   std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
                                     ClientHandler& handler) override;
@@ -72,7 +79,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void fail_waiting(const Status& why);
   void connect_now();
   void drain();
-  size_t end_silent(uint64_t since_ms, const Status& why);
+  size_t end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms);
   bool uploading() const {
     return std::any_of(connections_.begin(), connections_.end(),
                        [](const Connection& each) { return each.link->uploading(); });
@@ -86,7 +93,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   const Status& last_error() const { return last_error_; }
   const std::string& address() const { return address_; }
   size_t calls_in_flight() const { return open_.size(); }
-  size_t calls_waiting() const { return waiting_.size(); }
+  size_t calls_waiting() const { return waiting_.size() + waiting_lasting_.size(); }
   size_t connections() const { return connections_.size(); }
 
  private:
@@ -95,7 +102,17 @@ class Subchannel::Impl final : public HttpCall::Owner,
     bool was_ready = false;
     bool verified = false;
     bool given_up = false;  // canceled, draining or lost, and already handled
+    bool reserved = false;  // closed to lasting calls
     uint64_t ready_at_ms = 0;
+    std::unique_ptr<env::Timer> linger;  // see end_silent()
+  };
+  struct LastingTarget final : CallTarget {
+    explicit LastingTarget(Impl& the_owner) : owner(the_owner) {}
+    std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
+                                      ClientHandler& handler) override {
+      return owner.start_verified(path, options, handler, /*lasting=*/true);
+    }
+    Impl& owner;
   };
 
   // HttpCall::Owner
@@ -118,6 +135,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   Status unreachable() const;
   size_t count(ClientConnection::State state) const;
   size_t usable() const;  // connections that take calls, now or soon
+  bool has_reserved() const;
   void update_state();
   void install(ChannelState state);
 
@@ -141,7 +159,9 @@ class Subchannel::Impl final : public HttpCall::Owner,
   env::Timer backoff_timer_;  // armed: no new connection before it fires
   std::vector<Connection> connections_;
   CallList waiting_;
+  CallList waiting_lasting_;
   CallList open_;
+  LastingTarget lasting_target_{*this};
   http::RequestHead head_;  // of the next call, kept for its room
 };
 
@@ -166,7 +186,7 @@ Subchannel::Impl::Impl(Subchannel& self, env::Executor& executor, net::Dialer& d
 Subchannel::Impl::~Impl() {
   going_ = true;
   connections_.clear();  // aborts the calls that are open
-  while (!waiting_.empty()) waiting_.first()->fail_unsent(unavailable("the channel was closed"));
+  fail_waiting(unavailable("the channel was closed"));
   CHECK(open_.empty());
 }
 
@@ -174,20 +194,21 @@ Subchannel::Impl::~Impl() {
 
 std::unique_ptr<ClientCall> Subchannel::Impl::start_verified(std::string_view path,
                                                              const CallOptions& options,
-                                                             ClientHandler& handler) {
+                                                             ClientHandler& handler, bool lasting) {
   auto call = std::make_unique<HttpCall>(executor_, *this, options, handler);
-  waiting_.push_back(*call);
+  CallList& queue = lasting ? waiting_lasting_ : waiting_;
+  queue.push_back(*call);
   if (options.deadline_ms && *options.deadline_ms <= executor_.now_ms()) {
     call->fail_unsent(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
     return call;
   }
-  if (waiting_.size() == 1 && try_open(*call, path, options.metadata)) return call;
+  if (queue.size() == 1 && try_open(*call, path, options.metadata)) return call;
   wanted_ = true;
   if (options_.fail_fast && state_ == ChannelState::kTransientFailure) {
     call->fail_unsent(unreachable());
     return call;
   }
-  if (waiting_.size() > options_.max_waiting_calls) {
+  if (queue.size() > options_.max_waiting_calls) {
     call->fail_unsent(unavailable("too many calls wait for " + waiting_for()));
     return call;
   }
@@ -218,6 +239,7 @@ bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Met
                                 bool verified) {
   for (Connection& connection : connections_) {
     if (connection.verified != verified) continue;
+    if (connection.reserved && call.list == &waiting_lasting_) continue;
     if (connection.given_up || !connection.link->can_open()) continue;
     http::Headers& headers = head_.headers;
     head_.path = path;
@@ -234,7 +256,7 @@ bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Met
     append_metadata(headers, metadata);
     http::ClientStream* stream = connection.link->open(head_, false, call.stream_handler());
     if (stream == nullptr) continue;
-    waiting_.remove(call);
+    call.list->remove(call);
     open_.push_back(call);
     call.opened(*stream);
     return true;
@@ -243,8 +265,10 @@ bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Met
 }
 
 void Subchannel::Impl::open_waiting() {
-  while (HttpCall* call = waiting_.first()) {
-    if (!try_open(*call, call->path(), call->metadata())) break;
+  for (CallList* queue : {&waiting_, &waiting_lasting_}) {
+    while (HttpCall* call = queue->first()) {
+      if (!try_open(*call, call->path(), call->metadata())) break;
+    }
   }
   connect_for_waiting();
 }
@@ -265,7 +289,9 @@ Status Subchannel::Impl::unreachable() const {
 }
 
 void Subchannel::Impl::fail_waiting(const Status& why) {
-  while (!waiting_.empty()) waiting_.first()->fail_unsent(why);
+  for (CallList* queue : {&waiting_, &waiting_lasting_}) {
+    while (!queue->empty()) queue->first()->fail_unsent(why);
+  }
 }
 
 // ---- connections
@@ -280,11 +306,17 @@ size_t Subchannel::Impl::count(ClientConnection::State state) const {
       [state](const Connection& c) { return !c.given_up && c.link->state() == state; }));
 }
 
+bool Subchannel::Impl::has_reserved() const {
+  return std::ranges::any_of(
+      connections_, [](const Connection& each) { return each.reserved && !each.given_up; });
+}
+
 void Subchannel::Impl::connect() {
   backoff_timer_.cancel();
   attempt_at_ms_ = executor_.now_ms();
   Connection connection;
   connection.verified = !options_.verify_connections;
+  connection.reserved = usable() > 0 && !has_reserved();
   connection.link =
       std::make_unique<ClientConnection>(executor_, dialer_, address_, options_.connection, *this);
   connections_.push_back(std::move(connection));
@@ -301,12 +333,15 @@ void Subchannel::Impl::retry() {
 }
 
 void Subchannel::Impl::connect_for_waiting() {
-  if (waiting_.empty() || backoff_timer_.armed()) return;
+  if (calls_waiting() == 0 || backoff_timer_.armed()) return;
   const auto pending = [](const Connection& each) { return !each.given_up && !each.verified; };
   if (std::ranges::any_of(connections_, pending)) return;
   const size_t connecting = count(ClientConnection::State::kConnecting);
   const size_t ready = count(ClientConnection::State::kReady);
-  if (connecting == 0 && ready < options_.max_connections) connect();
+  const size_t limit =
+      waiting_lasting_.empty() ? options_.max_connections : options_.max_lasting_connections;
+  const bool lost_reserved = ready > 1 && !has_reserved();
+  if (connecting == 0 && (ready < limit || lost_reserved)) connect();
 }
 
 void Subchannel::Impl::connect_now() {
@@ -327,15 +362,30 @@ void Subchannel::Impl::drain() {
   update_state();
 }
 
-size_t Subchannel::Impl::end_silent(uint64_t since_ms, const Status& why) {
+size_t Subchannel::Impl::end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms) {
   size_t ended = 0;
   for (Connection& connection : connections_) {
     const ClientConnection::State state = connection.link->state();
     const bool open =
         state == ClientConnection::State::kReady || state == ClientConnection::State::kDraining;
     if (!open || connection.link->heard_ms() >= since_ms) continue;
-    connection.link->close(why);  // its calls end at the end of the turn
+    if (connection.linger && connection.linger->armed()) continue;
     ++ended;
+    ClientConnection& link = *connection.link;
+    if (linger_ms == 0) {
+      link.close(why);  // its calls end at the end of the turn
+      continue;
+    }
+    connection.given_up = true;
+    link.drain();
+    connection.linger = std::make_unique<env::Timer>(executor_, [&link, since_ms, why] {
+      if (link.heard_ms() < since_ms) link.close(why);
+    });
+    connection.linger->arm(linger_ms);
+  }
+  if (linger_ms != 0 && ended > 0) {
+    last_error_ = why;
+    retry();
   }
   return ended;
 }
@@ -399,7 +449,7 @@ void Subchannel::Impl::give_up(Connection& connection) {
 }
 
 void Subchannel::Impl::on_can_open(ClientConnection&) {
-  if (!waiting_.empty()) open_waiting();
+  if (calls_waiting() > 0) open_waiting();
 }
 
 // ---- state
@@ -438,8 +488,10 @@ Subchannel::~Subchannel() = default;
 
 std::unique_ptr<ClientCall> Subchannel::start(std::string_view path, const CallOptions& options,
                                               ClientHandler& handler) {
-  return impl_->start_verified(path, options, handler);
+  return impl_->start_verified(path, options, handler, /*lasting=*/false);
 }
+CallTarget& Subchannel::lasting() { return impl_->lasting(); }
+bool Subchannel::accepts_calls() const { return impl_->accepts_calls(); }
 bool Subchannel::has_unverified() const { return impl_->has_unverified(); }
 CallTarget& Subchannel::unverified() { return *impl_; }
 void Subchannel::admit() { impl_->admit(); }
@@ -447,8 +499,8 @@ void Subchannel::fail_waiting(const Status& why) { impl_->fail_waiting(why); }
 void Subchannel::connect_now() { impl_->connect_now(); }
 void Subchannel::reset_backoff() { impl_->reset_backoff(); }
 void Subchannel::drain() { impl_->drain(); }
-size_t Subchannel::end_silent(uint64_t since_ms, const Status& why) {
-  return impl_->end_silent(since_ms, why);
+size_t Subchannel::end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms) {
+  return impl_->end_silent(since_ms, why, linger_ms);
 }
 bool Subchannel::uploading() const { return impl_->uploading(); }
 ChannelState Subchannel::state() const { return impl_->state(); }

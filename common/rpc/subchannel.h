@@ -56,6 +56,8 @@ struct SubchannelOptions {
   size_t max_waiting_calls = 10'000;
   // Connections used side by side once the peer's stream limit is reached on those there are.
   size_t max_connections = 4;
+  // The same for the calls of Subchannel::lasting(), for which waiting frees no stream.
+  size_t max_lasting_connections = 256;
   // A new connection carries only the calls of Subchannel::unverified() until admit() is called.
   // Other calls wait as they do for a connection. Requires a listener.
   bool verify_connections = false;
@@ -89,6 +91,10 @@ class Subchannel final : public CallTarget {
   std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
                                     ClientHandler& handler) override;
 
+  // Starts calls that may stay open indefinitely. They cannot starve other calls: they wait in a
+  // queue of their own, and once there are several connections, one is closed to them.
+  CallTarget& lasting();
+
   // With verify_connections: whether a connection awaits admit(). At most one does at a time.
   bool has_unverified() const;
   // Starts calls on that connection. They fail if there is none.
@@ -109,12 +115,16 @@ class Subchannel final : public CallTarget {
   void drain();
 
   // Ends the connections on which nothing has come since `since_ms`, and with them the calls there:
-  // for a peer that was asked something then and does not answer. Returns how many.
-  size_t end_silent(uint64_t since_ms, const Status& why);
+  // for a peer that was asked something then and does not answer. Returns how many. With
+  // `linger_ms`, they are replaced at once, but end only if they stay silent for that much longer.
+  size_t end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms = 0);
   // See httpio::ClientConnection::uploading().
   bool uploading() const;
 
   ChannelState state() const;
+  // Whether a verified connection is ready. Unlike state(), this changes before a lost
+  // connection's calls end.
+  bool accepts_calls() const;
   const Status& last_error() const;  // of the last failed attempt or lost connection; OK before
   const std::string& address() const;
   size_t calls_in_flight() const;  // handed to a connection and not finished
