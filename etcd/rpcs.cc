@@ -54,6 +54,7 @@ constexpr Rpc kRpcs[] = {
      .permission = Permission::kKeys,
      .kind = RpcKind::kBidiStream,
      .repeatable = true,
+     .for_leader = true,
      .rest_path = "/lease/keepalive"},
     {.path = "/etcdserverpb.Lease/LeaseTimeToLive",
      .permission = Permission::kUser,

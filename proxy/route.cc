@@ -220,6 +220,7 @@ void Route::show() {
   add(kQueuesPage, [this](debug::Part& part) {
     if (!part.item()) return;
     part.add("keep_alives", keep_alives_.waiting());
+    part.add("held_calls", upstream_.calls_held());
     part.add("rest_calls", local_.calls_in_flight());
     if (dns_) {
       part.add("dns_connections", dns_->connections()).add("dns_lease_calls", dns_->lease_calls());

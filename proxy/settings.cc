@@ -67,6 +67,7 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.upstream.slow_start_ms = ms(destination.slow_start_window);
   route.upstream.probe_interval_ms = ms(destination.health_check_interval);
   route.upstream.probe_timeout_ms = ms(destination.health_check_interval);
+  route.upstream.outage_wait_ms = ms(destination.outage_wait);
   route.connection = connection_options(destination);
   route.services.limits = {destination.max_send_bytes, destination.max_recv_bytes};
   route.services.advertise_client_url = destination.advertise_client_url;

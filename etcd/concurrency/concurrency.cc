@@ -48,6 +48,7 @@ rpc::CallOptions options_for(const rpc::ServerCall& call) {
   rpc::CallOptions options;
   options.metadata = call.metadata();
   options.peer = &call.peer();
+  options.wait_for_ready = !call.in_process();
   return options;
 }
 

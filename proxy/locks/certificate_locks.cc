@@ -68,7 +68,8 @@ std::unique_ptr<rpc::ClientCall> CertificateLocks::start(std::string_view path,
       {.stream = true,
        .repeat = reads ? upstream::Repeat::kUntilAnswered : upstream::Repeat::kNever},
       {.metadata = usage::forwarded_metadata(options.metadata, options.peer->address),
-       .max_receive_bytes = limits_.max_receive_bytes},
+       .max_receive_bytes = limits_.max_receive_bytes,
+       .wait_for_ready = options.wait_for_ready},
       handler);
 }
 

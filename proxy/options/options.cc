@@ -350,6 +350,7 @@ class Translator {
     options_.slow_start_window = duration("slow-start-window");
     options_.health_check_interval = duration("health-check-interval");
     options_.connect_timeout = duration("connect-timeout");
+    options_.outage_wait = duration("outage-wait");
   }
 
   // A route to members that the program does not name: what is said of those is not said of these.

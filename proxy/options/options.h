@@ -63,6 +63,7 @@ struct Destination {
   std::chrono::milliseconds slow_start_window{10'000};  // 0: off
   std::chrono::milliseconds health_check_interval{2000};
   std::chrono::milliseconds connect_timeout{5000};
+  std::chrono::milliseconds outage_wait{15'000};  // 0: off
 
   // TLS towards members; used for endpoints that say https:// or unixs:, and for those that do not
   // say when tls_unless_stated (--cacert, --cert or --key is given, as in etcd's client).

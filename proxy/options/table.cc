@@ -251,6 +251,13 @@ OptionList members() {
        .group = group,
        .help = "interval between health checks of each member",
        .validate = above_zero},
+      {.name = "outage-wait",
+       .type = Type::kDuration,
+       .default_text = "15s",
+       .group = group,
+       .help = "time after the last member becomes unreachable during which gRPC calls wait and "
+               "streams stay open; 0 disables waiting",
+       .validate = not_negative},
       {.name = "dial-keepalive-time",
        .type = Type::kDuration,
        .default_text = "0",

@@ -1,6 +1,6 @@
 gatehouse_library(proxy_upstream
   SOURCES
-    account.cc address_survey.cc call.cc endpoint.cc endpoint_identity.cc held_call.cc history_choice.cc
+    account.cc address_survey.cc call.cc endpoint.cc endpoint_identity.cc history_choice.cc
     lag_monitor.cc member_status.cc member_sync.cc metrics.cc outlier.cc
     own_call.cc picker.cc preference.cc read_probe.cc sign_in.cc signed_call.cc slow_start.cc
     status_probe.cc token_refresher.cc upstream.cc

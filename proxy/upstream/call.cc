@@ -5,7 +5,9 @@
 
 #include "etcd/errors.h"
 #include "etcd/history_metadata.h"
+#include "etcd/lasting_methods.h"
 #include "etcd/response_header.h"
+#include "etcd/rpcs.h"
 #include "proxy/upstream/endpoint.h"
 
 namespace gatehouse::upstream {
@@ -18,39 +20,90 @@ bool crossed_goaway(const rpc::CallResult& result) {
          result.status.message().find("GOAWAY NO_ERROR") != std::string::npos;
 }
 
+bool is_for_leader(std::string_view path) {
+  const etcd::Rpc* const rpc = etcd::find_rpc(path);
+  return rpc != nullptr && rpc->for_leader;
+}
+
 }  // namespace
 
-Call::Call(Upstream& upstream, Endpoint& first, std::string_view path, CallKind kind,
-           bool for_leader, rpc::CallOptions options, rpc::ClientHandler& handler)
+Call::Held::Held(Call& call)
+    : list(call.upstream_.held_),
+      entry(list.insert(list.end(), &call)),
+      timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {}
+
+Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
+           rpc::ClientHandler& handler)
     : upstream_(upstream),
       path_(path),
       kind_(kind),
-      for_leader_(for_leader),
+      for_leader_(is_for_leader(path)),
       options_(std::move(options)),
       handler_(handler) {
   upstream_.retry_budget_.on_call();
-  start_attempt(first);
+  if (!hold()) dispatch();
 }
 
 Call::~Call() {
   if (attempt_) end_attempt(nullptr);
 }
 
+bool Call::hold() {
+  const uint64_t hold_ms = upstream_.hold_ms(options_.wait_for_ready);
+  if (hold_ms == 0) return false;
+  const uint64_t now_ms = upstream_.executor().now_ms();
+  const uint64_t deadline_ms = options_.deadline_ms.value_or(UINT64_MAX);
+  if (deadline_ms <= now_ms) return false;
+  size_t bytes = kHeldBytes + sent_bytes_ + sent_.size() * sizeof(std::string);
+  for (const auto& [name, value] : options_.metadata) bytes += name.size() + value.size();
+  if (held_) held_->memory.reset();
+  client_memory::OptionalHold memory = client_memory::try_hold(bytes);
+  if (!memory) return false;
+  if (!held_) held_ = std::make_unique<Held>(*this);
+  held_->memory = std::move(memory);
+  held_->timer.arm(std::min(hold_ms, deadline_ms - now_ms));
+  return true;
+}
+
+void Call::on_hold_timer() {
+  if (!held_->refusal.ok()) {
+    const rpc::CallResult result{held_->refusal, {}, rpc::Executed::kNo};
+    held_.reset();
+    return handler_.on_finish(result);  // may destroy this
+  }
+  if (hold()) return;
+  tried_.clear();
+  progress_us_ = upstream_.executor().now_us();
+  dispatch();
+  if (sent_bytes_ > kMaxReplayBytes) answered();
+  if (attempt_ && !half_closed_ && can_send()) handler_.on_can_send();  // may destroy this
+}
+
+void Call::dispatch() {
+  held_.reset();
+  const Result<Endpoint*> first = upstream_.pick_first(kind_, for_leader_);
+  if (first.ok()) return start_attempt(**first);
+  held_ = std::make_unique<Held>(*this);
+  held_->refusal = first.status();
+  wake();
+}
+
 void Call::start_attempt(Endpoint& endpoint) {
   endpoint_ = &endpoint;
   endpoint_->on_call_started(*this);
-  if (!kind_.stream) upstream_.lag_monitor_.schedule_round();
+  if (!kind_.stream || unanswered_ > 0) upstream_.lag_monitor_.schedule_round();
   started_us_ = upstream_.executor().now_us();
   // The member may have been restarted on other data, and the call would arrive before the probe.
   const ReportedHistory& reported = endpoint.history();
   const uint64_t expected =
       reported.current() ? upstream_.history_.id() : upstream_.history_.expected_id();
+  rpc::CallTarget& target = kind_.stream ? endpoint.connection().lasting() : endpoint.connection();
   if (expected == 0 || (reported.current() && reported.id() == expected)) {
-    attempt_ = endpoint.connection().start(path_, options_, *this);
+    attempt_ = target.start(path_, options_, *this);
   } else {
     rpc::CallOptions checked = options_;
     checked.metadata.emplace_back(etcd::kExpectHistoryKey, etcd::history_id_text(expected));
-    attempt_ = endpoint.connection().start(path_, checked, *this);
+    attempt_ = target.start(path_, checked, *this);
   }
   for (const std::string& message : sent_) attempt_->send(message);
   if (half_closed_) attempt_->half_close();
@@ -76,8 +129,15 @@ bool Call::movable() const {
 void Call::move_away(const Status& why) {
   const rpc::CallResult result{why, {}, rpc::Executed::kMaybe};
   end_attempt(&result);
+  if (safe_to_repeat(result) && hold()) return;
   // Outside the retry budget, which protects a failing cluster: another member is known to serve.
   if (!may_repeat(result) || !repeat()) handler_.on_finish(result);
+}
+
+bool Call::needs_connection() const {
+  // The services resume lasting streams themselves.
+  if (!options_.wait_for_ready || etcd::is_lasting_method(path_)) return false;
+  return !may_repeat({unavailable(""), {}, rpc::Executed::kMaybe});
 }
 
 void Call::send(std::string_view message) {
@@ -87,23 +147,24 @@ void Call::send(std::string_view message) {
   }
   if (repeatable_) {
     sent_bytes_ += message.size();
-    if (sent_bytes_ <= kMaxReplayBytes) {
+    if (sent_bytes_ <= kMaxReplayBytes || held_) {
       sent_.emplace_back(message);
     } else {
       answered();
     }
   }
-  attempt_->send(message);
+  if (attempt_) return attempt_->send(message);
+  if (held_ && held_->refusal.ok() && !hold()) wake();
 }
 
 void Call::half_close() {
   half_closed_ = true;
-  attempt_->half_close();
+  if (attempt_) attempt_->half_close();
 }
 
 void Call::want_message() {
   if (std::exchange(paused_, false)) progress_us_ = upstream_.executor().now_us();
-  attempt_->want_message();
+  if (attempt_) attempt_->want_message();
 }
 
 void Call::answered() {
@@ -159,6 +220,7 @@ void Call::on_finish(const rpc::CallResult& result) {
     kept.status = unavailable(kept.status.message());
     kept.executed = rpc::Executed::kNo;
   }
+  if (safe_to_repeat(kept) && hold()) return;
   // That is no sign of overload, so it needs no budget, and the same endpoint may serve it.
   if (crossed_goaway(kept) && may_repeat(kept)) {
     upstream_.metrics_.retries.add();
@@ -166,7 +228,10 @@ void Call::on_finish(const rpc::CallResult& result) {
     Endpoint* const again = upstream_.pick(kind_, for_leader_, {});
     return again != nullptr ? start_attempt(*again) : handler_.on_finish(kept);
   }
-  if (!may_repeat(kept) || !spend_retry() || !repeat()) handler_.on_finish(kept);
+  // A direct client would not have noticed an attempt that found no connection.
+  const bool free =
+      options_.wait_for_ready && kept.executed == rpc::Executed::kNo && !endpoint_->reachable();
+  if (!may_repeat(kept) || !(free || spend_retry()) || !repeat()) handler_.on_finish(kept);
 }
 
 bool Call::other_endpoint_may_vote() const {
@@ -182,10 +247,13 @@ bool Call::repeat() {
   return next != nullptr;
 }
 
-bool Call::may_repeat(const rpc::CallResult& result) const {
+bool Call::safe_to_repeat(const rpc::CallResult& result) const {
   if (result.status.code() != StatusCode::kUnavailable || !repeatable_) return false;
-  if (result.executed != rpc::Executed::kNo && kind_.repeat == Repeat::kNever) return false;
-  return tried_.size() + 1 < Upstream::kMaxAttempts;
+  return result.executed == rpc::Executed::kNo || kind_.repeat != Repeat::kNever;
+}
+
+bool Call::may_repeat(const rpc::CallResult& result) const {
+  return safe_to_repeat(result) && tried_.size() + 1 < Upstream::kMaxAttempts;
 }
 
 bool Call::spend_retry() {

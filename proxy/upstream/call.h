@@ -1,13 +1,18 @@
 // Call: one call of a client on its way to the members, over one attempt or several.
+//
+// While it has no attempt, it is held: until the members have reported their histories, or during an
+// outage (outage.h). A write is held only if no member can have received it.
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/client_memory.h"
 #include "common/rpc/client.h"
 #include "proxy/upstream/upstream.h"
 
@@ -21,13 +26,19 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // largest size a member takes by default. Beyond it a call has one attempt.
   static constexpr size_t kMaxReplayBytes = 2 * 1024 * 1024;
 
-  // `first` is picked; `for_leader` is for the next, if there are any.
-  Call(Upstream& upstream, Endpoint& first, std::string_view path, CallKind kind, bool for_leader,
-       rpc::CallOptions options, rpc::ClientHandler& handler);
+  // A held call takes this much optional client memory besides its messages and metadata. That
+  // bounds the number and the size of held calls: one that finds no room does not wait.
+  static constexpr size_t kHeldBytes = 2048;
+
+  // As Upstream::start().
+  Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
+       rpc::ClientHandler& handler);
   ~Call() override;
 
   void send(std::string_view message) override;
-  bool can_send() const override { return attempt_->can_send(); }
+  bool can_send() const override {
+    return attempt_ ? attempt_->can_send() : sent_bytes_ < kSendWindow;
+  }
   void half_close() override;
   void want_message() override;
 
@@ -38,9 +49,24 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   bool movable() const;
   // Ends the attempt as a lost connection would. May destroy this call and others.
   void move_away(const Status& why);
+  // Whether its client would wait out an outage, but would get an error from move_away().
+  bool needs_connection() const;
+  // A held call checks in the next turn whether it can start.
+  void wake() { held_->timer.arm(0); }
 
  private:
   friend class Endpoint;
+
+  struct Held {
+    explicit Held(Call& call);
+    ~Held() { list.erase(entry); }
+
+    std::list<Call*>& list;
+    const std::list<Call*>::iterator entry;
+    env::Timer timer;
+    client_memory::OptionalHold memory;
+    Status refusal;  // if not OK, the call is held only to fail in a later turn
+  };
 
   void on_initial_metadata(const rpc::Metadata& metadata) override;
   void on_message(std::string_view message) override;
@@ -49,10 +75,15 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   void on_can_send() override { handler_.on_can_send(); }
   void on_finish(const rpc::CallResult& result) override;
 
+  // Returns false if the call should not wait, or there is no room for it.
+  bool hold();
+  void on_hold_timer();
+  void dispatch();
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
   // Whether an endpoint besides the last attempt's is not known to be a learner.
   bool other_endpoint_may_vote() const;
+  bool safe_to_repeat(const rpc::CallResult& result) const;
   bool may_repeat(const rpc::CallResult& result) const;
   bool spend_retry();
   // Starts an attempt at another member; false if there is none.
@@ -69,6 +100,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   Endpoint* endpoint_ = nullptr;  // lives as long as it has calls
   std::unique_ptr<rpc::ClientCall> attempt_;
+  std::unique_ptr<Held> held_;
   size_t slot_ = 0;  // in the endpoint's list
   uint64_t started_us_ = 0;
   uint64_t term_ = 0;                      // the endpoint's when the attempt started; 0: unknown

@@ -368,6 +368,7 @@ void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view r
     // A connection that broke says so itself; here the member had its time and did not answer.
     if (result.executed == rpc::Executed::kMaybe) {
       set_answering(false, result.status.message());
+      unanswered_ms_ = probed_ms_;  // the next probe may start before the timer fires
       silence_timer_.arm(kReadMs);
     }
     return;
@@ -443,14 +444,28 @@ void Endpoint::report_fault() {
   }
 }
 
+// While a call waits, the LagMonitor probes every member several times per timeout.
+bool Endpoint::another_answers() const {
+  return std::ranges::any_of(upstream_.endpoints_, [this](const auto& other) {
+    return other.get() != this && other->rank() < Rank::kSilent &&
+           other->probe_ended_ms_ > unanswered_ms_ + options_.probe_timeout_ms / 2;
+  });
+}
+
 void Endpoint::leave_if_silent() {
-  const uint64_t silent_ms = executor_.now_ms() - probed_ms_;
+  const uint64_t silent_ms = executor_.now_ms() - unanswered_ms_;
   const Status why =
       unavailable("connection to " + address_ + ": the member has not answered for " +
                   std::to_string(silent_ms) + " ms");
   const size_t streams = streams_;
   const size_t calls = calls_;
-  if (connection_.end_silent(probed_ms_, why) == 0) return;
+  const bool linger = options_.outage_wait_ms > silent_ms && !another_answers() &&
+                      std::ranges::any_of(in_flight_, &Call::needs_connection);
+  const uint64_t linger_ms = linger ? options_.outage_wait_ms - silent_ms : 0;
+  if (connection_.end_silent(unanswered_ms_, why, linger_ms) == 0) return;
+  for (size_t i = linger ? in_flight_.size() : 0; i-- > 0;) {
+    if (i < in_flight_.size() && !in_flight_[i]->needs_connection()) in_flight_[i]->move_away(why);
+  }
   LOG_WARN_LIMITED(logger_, "moving requests and streams away from an unresponsive member",
                    {"endpoint", address_}, {"calls", calls}, {"streams", streams});
 }

@@ -8,6 +8,9 @@
 // and fails its calls is ejected for a while. One that answers but has fallen behind the others is
 // found by the LagMonitor.
 //
+// If all members are silent, the network may only be interrupted. Calls that cannot be repeated
+// then stay on the old connection, as a direct client's would, while a new one is dialed.
+//
 // An address may lead to another server at any time. A new connection therefore carries only probes
 // until its server has identified itself and the HistoryChoice accepts it. A connection to a
 // foreign server is replaced once per probe interval, which resolves the name again
@@ -66,6 +69,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
 
   // It has a connection that is open to calls.
   bool connected() const { return admitted_ && connection_.state() == rpc::ChannelState::kReady; }
+  // The same, but already false while the calls of a lost connection are being ended.
+  bool reachable() const { return admitted_ && connection_.accepts_calls(); }
   // See Upstream::last_connection(). kAnyConnection while there is no working connection.
   uint64_t connection_number() const { return connected() ? number_ : kAnyConnection; }
   void renumber();
@@ -187,6 +192,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void on_probe_answer(const rpc::CallResult& result, std::string_view response);
   // A probe had no answer.
   void leave_if_silent();
+  bool another_answers() const;
   // What a probe has found.
   void set_answering(bool answering, std::string_view why);
 
@@ -240,6 +246,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   uint64_t received_ms_ = 0;
   // This loop's last result. Empty if that probe failed, or if the next one must not be skipped.
   std::optional<SharedProbes::Probe> own_probe_;
+  uint64_t unanswered_ms_ = 0;  // when the last probe without an answer was sent
   env::Timer silence_timer_;
   env::Timer ejection_timer_;
   env::Timer recovery_timer_;  // armed while it is recovering

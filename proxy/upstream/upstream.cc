@@ -6,13 +6,10 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "etcd/rpcs.h"
 #include "proxy/upstream/call.h"
 #include "proxy/upstream/endpoint.h"
-#include "proxy/upstream/held_call.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/own_call.h"
-#include "proxy/upstream/refused_call.h"
 #include "proxy/upstream/sign_in.h"
 #include "proxy/upstream/signed_call.h"
 
@@ -63,21 +60,40 @@ std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind
                                           std::move(options), handler);
     }
   }
-  if (hold_timer_.armed()) {
-    return std::make_unique<HeldCall>(*this, path, kind, std::move(options), handler);
-  }
-  return dispatch(path, kind, std::move(options), handler);
+  return std::make_unique<Call>(*this, path, kind, std::move(options), handler);
 }
 
 bool Upstream::signs(const rpc::Metadata& metadata) const {
   return signer_ && signer_->voucher.caller_of(metadata).has_value();
 }
 
-std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallKind kind,
-                                                    rpc::CallOptions options,
-                                                    rpc::ClientHandler& handler) {
-  const etcd::Rpc* const rpc = etcd::find_rpc(path);
-  const bool for_leader = !kind.stream && rpc != nullptr && rpc->for_leader;
+void Upstream::update_outage() {
+  // A learner or a corrupt member is of no use while a better one may return.
+  bool awaited = false;
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->rank() > Endpoint::Rank::kBroken) continue;
+    awaited = !endpoint->reachable();
+    if (!awaited) break;
+  }
+  outage_.set_reachable(!awaited, executor_.now_ms());
+}
+
+bool Upstream::keeps_streams() {
+  update_outage();
+  return outage_.keeps_streams(executor_.now_ms());
+}
+
+uint64_t Upstream::hold_ms(bool wait_for_ready) {
+  if (hold_timer_.armed()) return kFirstReportsMs;
+  if (!wait_for_ready) return 0;
+  update_outage();
+  const uint64_t wait_ms = outage_.call_wait_ms(executor_.now_ms());
+  if (wait_ms == 0 || !history_conflict().ok()) return 0;
+  for (const auto& endpoint : endpoints_) endpoint->redial_if_reachable();
+  return wait_ms;
+}
+
+Result<Endpoint*> Upstream::pick_first(CallKind kind, bool for_leader) {
   Endpoint* first = pick(kind, for_leader, {});
   if (first != nullptr && first->rank() == Endpoint::Rank::kBroken) {
     // Another loop may already have reported that the proxy is ready again.
@@ -86,28 +102,18 @@ std::unique_ptr<rpc::ClientCall> Upstream::dispatch(std::string_view path, CallK
   }
   // "connection refused" would hide that a member is running, and why it is not used.
   if (first == nullptr || first->rank() == Endpoint::Rank::kBroken) {
-    if (const Status conflict = history_conflict(); !conflict.ok()) {
-      return std::make_unique<RefusedCall>(executor_, conflict, handler);
-    }
+    GATEHOUSE_RETURN_IF_ERROR(history_conflict());
   }
-  if (first != nullptr) {
-    return std::make_unique<Call>(*this, *first, path, kind, for_leader, std::move(options),
-                                  handler);
-  }
+  if (first != nullptr) return first;
   const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
   if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr ||
       (!any_full && all_have_wrong_data())) {
-    return std::make_unique<RefusedCall>(
-        executor_, unavailable("gatehouse-proxy: no verified connection to a member is available"),
-        handler);
+    return unavailable("gatehouse-proxy: no verified connection to a member is available");
   }
   metrics_.requests_refused.add();
-  return std::make_unique<RefusedCall>(
-      executor_,
-      resource_exhausted("gatehouse-proxy: too many requests: every member has the " +
-                         std::to_string(options_.call_limits->most()) +
-                         " under way that --max-requests-per-member allows"),
-      handler);
+  return resource_exhausted("gatehouse-proxy: too many requests: every member has the " +
+                            std::to_string(options_.call_limits->most()) +
+                            " under way that --max-requests-per-member allows");
 }
 
 Status Upstream::history_conflict() const {
@@ -151,6 +157,7 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
   std::vector<uint32_t> priorities;
   for (const auto& endpoint : endpoints_) priorities.push_back(endpoint->priority());
   preference_ = Preference(std::move(priorities));
+  update_outage();
   history_timer_.arm(0);
   on_attempt_ended();
 }
@@ -232,7 +239,7 @@ bool Upstream::has_first_reports() const {
 
 void Upstream::stop_holding() {
   update_history();
-  for (HeldCall* call : held_) call->release();
+  for (Call* call : held_) call->wake();
 }
 
 void Upstream::update_history() {
@@ -259,6 +266,11 @@ void Upstream::update_history() {
     }
   }
   for (Endpoint* endpoint : foreign) on_wrong_data(*endpoint);
+  update_outage();
+  if (usable()) outage_.on_serving(executor_.now_ms());
+  if (!held_.empty() && hold_ms(/*wait_for_ready=*/true) == 0) {
+    for (Call* call : held_) call->wake();
+  }
   if (foreign.empty()) return;
   // Fresh reports show whether the chosen history is still running beside the other.
   for (const auto& endpoint : endpoints_) endpoint->probe_soon();

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/result.h"
 #include "common/debug/part.h"
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
@@ -26,6 +27,7 @@
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/member_status.h"
 #include "proxy/upstream/metrics.h"
+#include "proxy/upstream/outage.h"
 #include "proxy/upstream/picker.h"
 #include "proxy/upstream/preference.h"
 #include "proxy/upstream/retry_budget.h"
@@ -38,8 +40,8 @@ class Voucher;
 namespace gatehouse::upstream {
 
 class Account;
+class Call;
 class Endpoint;
-class HeldCall;
 class SharedProbes;
 class SignIn;
 struct Signer;
@@ -71,6 +73,7 @@ struct Options {
   CallLimits* call_limits = nullptr;  // null: any number of calls
   uint64_t probe_interval_ms = 2000;
   uint64_t probe_timeout_ms = 2000;
+  uint64_t outage_wait_ms = 15'000;  // see outage.h; 0: off
   // Whether that address speaks TLS is part of it.
   std::function<rpc::SubchannelOptions(const std::string& address)> connection_for;
   // A dialer that may use the last address of a name while DNS fails (endpoint_dialer.h). Optional,
@@ -107,7 +110,8 @@ class Upstream final : private env::TurnEndHook {
   ~Upstream();  // no call may be under way; not within a callback of one
 
   // As rpc::CallTarget, with what is known about the method. `path` must outlive the call. Ends
-  // with ResourceExhausted when all members that serve have as many calls as they may.
+  // with ResourceExhausted when all members that serve have as many calls as they may. With
+  // CallOptions::wait_for_ready, it waits during an outage.
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, CallKind kind,
                                          rpc::CallOptions options, rpc::ClientHandler& handler);
 
@@ -121,6 +125,9 @@ class Upstream final : private env::TurnEndHook {
 
   // Some member is connected and answers.
   bool usable() const;
+  // See Outage::keeps_streams().
+  bool keeps_streams();
+  size_t calls_held() const { return held_.size(); }
 
   // Whether the members have accepted the proxy's account, or it needs none. If not, starts to
   // sign in.
@@ -158,11 +165,12 @@ class Upstream final : private env::TurnEndHook {
  private:
   friend class Call;
   friend class Endpoint;
-  friend class HeldCall;
 
-  // Starts a signed call at the best endpoint, or refuses it.
-  std::unique_ptr<rpc::ClientCall> dispatch(std::string_view path, CallKind kind,
-                                            rpc::CallOptions options, rpc::ClientHandler& handler);
+  // How long a call that no member has received should be held now; 0: not at all.
+  uint64_t hold_ms(bool wait_for_ready);
+  void update_outage();
+  // The endpoint for a call's first attempt, or the reason to refuse the call.
+  Result<Endpoint*> pick_first(CallKind kind, bool for_leader);
 
   // Drops the leavers whose last call has ended: at the end of a turn, when none of their callbacks
   // is running.
@@ -216,8 +224,9 @@ class Upstream final : private env::TurnEndHook {
   uint64_t reconnect_from_ms_ = 0;
   uint64_t last_connection_ = 0;
   HistoryChoice history_;
-  std::list<HeldCall*> held_;
-  env::Timer hold_timer_{executor_, [this] { stop_holding(); }};  // armed while calls are held
+  Outage outage_{options_.outage_wait_ms};
+  std::list<Call*> held_;
+  env::Timer hold_timer_{executor_, [this] { stop_holding(); }};  // see kFirstReportsMs
   // Defers update_history(), which moves calls, out of the callbacks of connections and calls.
   env::Timer history_timer_{executor_, [this] { update_history(); }};
   std::function<void()> connection_listener_;

@@ -1,0 +1,40 @@
+// Outage: the time during which gRPC clients do not notice that no member is reachable.
+//
+// etcd's clients wait for a connection, but do not retry an error. The wait is counted from the
+// start of the outage and not per call, so that a client with several proxies can move on.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+namespace gatehouse::upstream {
+
+class Outage {
+ public:
+  // After an outage, streams have this long to resume once a member serves.
+  static constexpr uint64_t kResumeMs = 3000;
+
+  explicit Outage(uint64_t wait_ms) : wait_ms_(wait_ms) {}
+
+  void set_reachable(bool reachable, uint64_t now_ms) {
+    if (std::exchange(reachable_, reachable) && !reachable) ends_ms_ = now_ms + wait_ms_;
+  }
+  void on_serving(uint64_t now_ms) {
+    if (reachable_) ends_ms_ = std::min(ends_ms_, now_ms + kResumeMs);
+  }
+
+  // How much longer calls wait for a member; 0 if they do not.
+  uint64_t call_wait_ms(uint64_t now_ms) const {
+    return reachable_ ? 0 : std::max(ends_ms_, now_ms) - now_ms;
+  }
+  // Streams are kept for longer, because members that return have yet to elect a leader.
+  bool keeps_streams(uint64_t now_ms) const { return now_ms < ends_ms_; }
+
+ private:
+  const uint64_t wait_ms_;
+  bool reachable_ = true;
+  uint64_t ends_ms_ = 0;
+};
+
+}  // namespace gatehouse::upstream
