@@ -1,5 +1,6 @@
 #include "proxy/mirror/feed_streams.h"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <set>
@@ -91,11 +92,18 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     }
   }
 
-  // A refusal names no watcher, but creations are answered in order.
+  // A refusal names no watcher, but a member answers creations in order. etcd's gRPC proxy does not.
+  // It also numbers the watchers itself, which agrees with our IDs only until it refuses one.
   void route_creation(const etcd::WatchResponseHead& head) {
     if (creations_.empty()) return;
-    const int64_t id = creations_.front();
-    creations_.pop_front();
+    const auto creation =
+        head.canceled ? creations_.begin() : std::ranges::find(creations_, head.watch_id);
+    const bool unordered_refusal = head.canceled && head.revision == 0 && creations_.size() > 1;
+    if (creation == creations_.end() || unordered_refusal) {
+      return on_finish({unavailable("the server does not use the requested watch IDs"), {}});
+    }
+    const int64_t id = *creation;
+    creations_.erase(creation);
     refused_ = refused_ || head.canceled;
     const auto found = watches_.find(id);
     if (found == watches_.end()) return;

@@ -46,7 +46,8 @@ Reader::~Reader() {
   mirrors_.listeners.remove(wake_);
   for (const auto& mirror : *list_) mirror->listeners.remove(wake_);
   wake_->close();
-  CHECK(next_probe_.empty() && in_probe_.empty() && reaching_.empty() && ready_.empty());
+  CHECK(next_probe_.empty() && reaching_.empty() && ready_.empty());
+  for (const Probe& probe : probes_) CHECK(probe.waiters.empty());
 }
 
 const View& Reader::view(Mirror& mirror) {
@@ -80,10 +81,13 @@ void Reader::wait_current(Mirror& mirror, Waiter& waiter, int64_t history) {
   waiter.history_ = history;
   put(waiter, next_probe_);
   // At the end of the turn, for all reads that arrived in it.
-  if (!probe_call_) executor_.at_turn_end(*this);
+  executor_.at_turn_end(*this);
 }
 
 bool Reader::has_reached(const Waiter& waiter) {
+  if (!waiter.needs_contents() && waiter.mirror_->verified() && !waiter.mirror_->reloading()) {
+    return true;
+  }
   return waiter.for_progress() ? waiter.mirror_->has_events_up_to(waiter.revision_)
                                : waiter.mirror_->has(waiter.revision_);
 }
@@ -103,8 +107,11 @@ void Reader::cancel(Waiter& waiter) {
 }
 
 void Reader::on_turn_end() {
-  if (!probe_call_ && !next_probe_.empty()) {
-    next_probe_.size() >= company_ ? probe() : gathering_.arm(0);
+  if (!next_probe_.empty() && probes_.empty()) {
+    next_probe_.size() >= company_ ? start_probe() : gathering_.arm(0);
+  } else if (!next_probe_.empty() && probes_.size() < kMaxProbes) {
+    const uint64_t waited_ms = executor_.now_ms() - probes_.back().asked_ms;
+    waited_ms >= kOverlapMs ? start_probe() : gathering_.arm(kOverlapMs - waited_ms);
   }
   forget_views();
 }
@@ -116,63 +123,72 @@ void Reader::forget_views() {
 }
 
 // The probe for an anonymous client is anonymous too, so that it fails once authentication is on.
-std::optional<Caller> Reader::prober() const {
-  const Mirror* chosen = in_probe_.front()->mirror_;
-  for (const Waiter* waiter : in_probe_) {
+std::optional<Caller> Reader::prober(const Probe& probe) const {
+  const Mirror* chosen = probe.waiters.front()->mirror_;
+  for (const Waiter* waiter : probe.waiters) {
     if (waiter->mirror_->state() != State::kGuarded) return Caller();
     if (chosen->borrowed()) chosen = waiter->mirror_;
   }
   return mirrors_.prober(*chosen, executor_.now_ms());
 }
 
-void Reader::probe() {
+void Reader::start_probe() {
   metrics_.probes.add();
-  highest_seen_.mark();
-  probed_connection_ = upstream_.last_connection();
+  Probe& probe = probes_.emplace_back();
+  probe.settles = std::ranges::none_of(probes_, &Probe::settles);
+  if (probe.settles) highest_seen_.mark();
+  probe.connection = upstream_.last_connection();
   gathered_ = 0;
   gathering_.cancel();
-  for (Waiter* waiter : next_probe_) waiter->list_ = &in_probe_;
-  in_probe_.splice(in_probe_.end(), next_probe_);
+  for (Waiter* waiter : next_probe_) waiter->list_ = &probe.waiters;
+  probe.waiters.splice(probe.waiters.end(), next_probe_);
   rpc::CallOptions options;
-  probe_asked_ms_ = executor_.now_ms();
-  options.deadline_ms = probe_asked_ms_ + kPatienceMs;
-  const std::optional<Caller> caller = prober();
-  if (!caller) return probe_without_credentials(options);
+  probe.asked_ms = executor_.now_ms();
+  options.deadline_ms = probe.asked_ms + kPatienceMs;
+  const std::optional<Caller> caller = prober(probe);
+  if (!caller) return probe_without_credentials(probe, options);
   // The oldest that anybody wants to read: what the members show of that one they show of all.
   int64_t history = 0;
-  for (const Waiter* waiter : in_probe_) {
+  for (const Waiter* waiter : probe.waiters) {
     if (waiter->history_ != 0 && (history == 0 || waiter->history_ < history)) {
       history = waiter->history_;
     }
   }
-  probe_call_ = caller->call(
-      upstream_, client::kRange.path, std::move(options), revision_request(caller->key, history),
-      [this, replaceable = caller->refused != nullptr](const rpc::CallResult& result,
-                                                       std::string_view response) {
-        executor_.at_turn_end(*this);  // the next probe, and the end of views taken here
-        const std::unique_ptr<rpc::ClientCall> done = std::move(probe_call_);
-        if (!replaceable || !is_denial(result.status)) return on_probed(result, response);
-        for (Waiter* waiter : in_probe_) waiter->list_ = &next_probe_;
-        next_probe_.splice(next_probe_.begin(), in_probe_);
-      });
+  probe.call = caller->call(upstream_, client::kRange.path, std::move(options),
+                            revision_request(caller->key, history),
+                            [this, &probe, replaceable = caller->refused != nullptr](
+                                const rpc::CallResult& result, std::string_view response) {
+                              if (replaceable && is_denial(result.status)) {
+                                for (Waiter* waiter : probe.waiters) waiter->list_ = &next_probe_;
+                                next_probe_.splice(next_probe_.begin(), probe.waiters);
+                              } else {
+                                on_probed(probe, result, response);
+                              }
+                              end_probe(probe);
+                            });
+}
+
+void Reader::end_probe(const Probe& probe) {
+  CHECK(probe.waiters.empty());
+  executor_.at_turn_end(*this);  // for the next probe, and to release the views
+  probes_.remove_if([&probe](const Probe& each) { return &each == &probe; });
 }
 
 // An empty transaction needs no user, but is only serializable.
-void Reader::probe_without_credentials(const rpc::CallOptions& options) {
-  probe_call_ =
+void Reader::probe_without_credentials(Probe& probe, const rpc::CallOptions& options) {
+  probe.call =
       Caller().call(upstream_, client::kTxn.path, options, "",
-                    [this](const rpc::CallResult& result, std::string_view response) {
-                      executor_.at_turn_end(*this);
-                      const std::unique_ptr<rpc::ClientCall> done = std::move(probe_call_);
+                    [this, &probe](const rpc::CallResult& result, std::string_view response) {
                       std::list<Waiter*> failed;
-                      for (auto it = in_probe_.begin(); it != in_probe_.end();) {
+                      for (auto it = probe.waiters.begin(); it != probe.waiters.end();) {
                         Waiter& waiter = **it++;
                         if (result.status.ok() && waiter.for_progress()) continue;
                         cancel(waiter);
                         put(waiter, failed);
                       }
                       finish(failed, unavailable("there are no credentials for a revision probe"));
-                      await_revision(etcd::header_revision(response));
+                      await_revision(probe, etcd::header_revision(response));
+                      end_probe(probe);
                     });
 }
 
@@ -181,31 +197,31 @@ void Reader::on_gathered() {
   executor_.at_turn_end(*this);
 }
 
-void Reader::on_probed(const rpc::CallResult& result, std::string_view response) {
+void Reader::on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response) {
   const Status status = result.status;
   const int64_t revision = status.ok() ? etcd::header_revision(response) : 0;
-  if (status.code() == StatusCode::kOutOfRange) return without_history(status);
+  if (status.code() == StatusCode::kOutOfRange) return without_history(probe, status);
   if (!status.ok()) {
     if (status.code() == StatusCode::kInvalidArgument ||
         status.code() == StatusCode::kPermissionDenied) {
       mirrors_.suspect();
     }
-    finish(in_probe_, status);
+    finish(probe.waiters, status);
     return;
   }
   // Not all: where clients ask at their own pace, each probe would wait for more than the last.
-  company_ = (in_probe_.size() + next_probe_.size()) * 7 / 8;
-  settle_floors(revision);
+  company_ = (probe.waiters.size() + next_probe_.size()) * 7 / 8;
+  if (probe.settles) settle_floors(probe, revision);
   for (const auto& mirror : *list_) {
     mirror->note_quorum(executor_.now_ms());
-    mirror->confirm(revision, probe_asked_ms_);
+    mirror->confirm(revision, probe.asked_ms);
   }
-  await_revision(revision);
+  await_revision(probe, revision);
 }
 
-void Reader::await_revision(int64_t revision) {
-  while (!in_probe_.empty()) {
-    Waiter& waiter = *in_probe_.front();
+void Reader::await_revision(Probe& probe, int64_t revision) {
+  while (!probe.waiters.empty()) {
+    Waiter& waiter = *probe.waiters.front();
     cancel(waiter);
     waiter.revision_ = revision;
     if (has_reached(waiter)) {
@@ -218,10 +234,10 @@ void Reader::await_revision(int64_t revision) {
 }
 
 // Those who want no history wait for another probe.
-void Reader::without_history(const Status& why) {
+void Reader::without_history(Probe& probe, const Status& why) {
   std::list<Waiter*> told;
-  while (!in_probe_.empty()) {
-    Waiter& waiter = *in_probe_.front();
+  while (!probe.waiters.empty()) {
+    Waiter& waiter = *probe.waiters.front();
     const uint64_t since_ms = waiter.since_ms_;
     cancel(waiter);
     put(waiter, waiter.history_ != 0 ? told : next_probe_);
@@ -279,7 +295,9 @@ void Reader::follow_list() {
 // Of mirrors that have gone.
 void Reader::dismiss_waiters() {
   std::list<Waiter*> lost;
-  for (std::list<Waiter*>* waiters : {&next_probe_, &in_probe_, &reaching_, &ready_}) {
+  std::vector<std::list<Waiter*>*> all{&next_probe_, &reaching_, &ready_};
+  for (Probe& probe : probes_) all.push_back(&probe.waiters);
+  for (std::list<Waiter*>* waiters : all) {
     for (auto it = waiters->begin(); it != waiters->end();) {
       Waiter& waiter = **it++;
       if (list_->has(*waiter.mirror_)) continue;
@@ -337,8 +355,8 @@ int64_t Reader::floor_of(const std::string& peer) const {
   return found == floors_.end() ? common_floor_ : std::max(common_floor_, found->second);
 }
 
-void Reader::settle_floors(int64_t cluster_revision) {
-  settled_connection_ = std::max(settled_connection_, probed_connection_);
+void Reader::settle_floors(const Probe& probe, int64_t cluster_revision) {
+  settled_connection_ = std::max(settled_connection_, probe.connection);
   if (!highest_seen_.settle(cluster_revision)) return;
   const int64_t limit = highest_seen_.get();
   for (auto& [peer, floor] : floors_) floor = std::min(floor, limit);

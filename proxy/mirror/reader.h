@@ -6,8 +6,9 @@
 //
 // A linearizable read waits for a probe - one read of a member's revision, begun after the read
 // arrived and shared by all that wait by then - and then for its mirror to have that revision.
-// While a probe is under way those who come wait for the next. After a probe for many, the next
-// is put off while turn after turn brings more of them back, but never while the loop is idle.
+// Reads that arrive meanwhile share the next probe, which starts when the last one has ended or is
+// kOverlapMs old. After a probe for many, the next is delayed while each turn brings more readers,
+// but never while the loop is idle.
 //
 // Thread: the upstream's loop.
 #pragma once
@@ -35,6 +36,8 @@ class Reader final : private env::TurnEndHook {
  public:
   // For a probe, and again for the mirror to get to what it found.
   static constexpr uint64_t kPatienceMs = 3000;
+  static constexpr uint64_t kOverlapMs = 2;
+  static constexpr size_t kMaxProbes = 64;  // in flight
 
   class Waiter {
    public:
@@ -45,6 +48,8 @@ class Reader final : private env::TurnEndHook {
     // It waits for a progress notification. Watchers outlive their tokens, so if there are no
     // credentials for a probe, the revision of any member will do, as it does at that member.
     virtual bool for_progress() const { return false; }
+    // If false, it needs only the revision, and a verified mirror that will get there.
+    virtual bool needs_contents() const { return true; }
     bool waiting() const { return list_ != nullptr; }
     // What was waited for; the mirror has it if that went well.
     int64_t awaited_revision() const { return revision_; }
@@ -106,16 +111,25 @@ class Reader final : private env::TurnEndHook {
   int64_t floor_of(const std::string& peer) const;
 
  private:
+  struct Probe {
+    std::list<Waiter*> waiters;
+    std::unique_ptr<rpc::ClientCall> call;
+    uint64_t asked_ms = 0;
+    uint64_t connection = 0;  // Upstream::last_connection() at that time
+    bool settles = false;     // highest_seen_ was marked for it
+  };
+
   void on_turn_end() override;
   void put(Waiter& waiter, std::list<Waiter*>& list);
   static bool has_reached(const Waiter& waiter);
-  std::optional<Caller> prober() const;
-  void probe();
-  void probe_without_credentials(const rpc::CallOptions& options);
+  std::optional<Caller> prober(const Probe& probe) const;
+  void start_probe();
+  void probe_without_credentials(Probe& probe, const rpc::CallOptions& options);
+  void end_probe(const Probe& probe);
   void on_gathered();
-  void on_probed(const rpc::CallResult& result, std::string_view response);
-  void await_revision(int64_t revision);
-  void without_history(const Status& why);
+  void on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response);
+  void await_revision(Probe& probe, int64_t revision);
+  void without_history(Probe& probe, const Status& why);
   void reach(Waiter& waiter);
   void on_changed();
   void follow_list();
@@ -124,7 +138,7 @@ class Reader final : private env::TurnEndHook {
   void finish(std::list<Waiter*>& waiters, const Status& status);
   void look_at_times();
   void drop_old_floors();
-  void settle_floors(int64_t cluster_revision);
+  void settle_floors(const Probe& probe, int64_t cluster_revision);
 
   Mirrors& mirrors_;
   upstream::Upstream& upstream_;
@@ -144,14 +158,12 @@ class Reader final : private env::TurnEndHook {
   std::vector<Cached> views_;  // taken in this turn
 
   std::list<Waiter*> next_probe_;
-  std::list<Waiter*> in_probe_;
+  std::list<Probe> probes_;  // in flight, oldest first
   std::list<Waiter*> reaching_;
   std::list<Waiter*> ready_;
-  std::unique_ptr<rpc::ClientCall> probe_call_;
-  uint64_t probe_asked_ms_ = 0;
   size_t company_ = 0;    // for so many the next probe is not put off
   size_t gathered_ = 0;   // how many waited for it a turn ago
-  env::Timer gathering_;  // of the next turn
+  env::Timer gathering_;  // until the next probe may start
   env::Timer patience_;
 
   std::unordered_map<std::string, int64_t> floors_;
@@ -159,9 +171,8 @@ class Reader final : private env::TurnEndHook {
   int64_t highest_floor_ = 0;  // of all these; 0: there is none
   int64_t reached_by_all_ = 0;  // a revision that every mirror has; reset by any change
   HighWater highest_seen_;
-  // Upstream::last_connection() as of the last probe sent, and the last one answered. After a newer
-  // connection the floors may be revisions of a lost history, which no mirror would reach.
-  uint64_t probed_connection_ = 0;
+  // Upstream::last_connection() as of the last probe that settled the floors. After a newer
+  // connection they may be revisions of a lost history, which no mirror would reach.
   uint64_t settled_connection_ = 0;
 };
 
