@@ -1,17 +1,23 @@
 #include "proxy/services/lease.h"
 
+#include <algorithm>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
-#include "common/base/check.h"
+#include "common/base/client_memory.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
-#include "etcd/usage/forwarded.h"
+#include "etcd/stream_loss.h"
 #include "proto/rpc.pb.h"
-#include "proxy/services/authorizer.h"
 #include "proxy/services/resumption.h"
 
 namespace gatehouse::services {
@@ -19,179 +25,182 @@ namespace gatehouse::services {
 namespace {
 
 // `number` is that of the ID field, which differs between request and response.
-bool parse_lease(std::string_view message, uint32_t number, int64_t& lease) {
-  lease = 0;
+std::optional<int64_t> parse_lease(std::string_view message, uint32_t number) {
+  int64_t lease = 0;
   codec::ProtoFields fields(message);
   while (fields.next()) {
     if (fields.number() == number) lease = fields.int64();
   }
-  return fields.ok();
+  return fields.ok() ? std::optional(lease) : std::nullopt;
 }
 
 }  // namespace
 
-class KeepAliveCall final : public rpc::ServerHandler {
+class KeepAlives::Call final : public rpc::ServerHandler {
  public:
-  KeepAliveCall(rpc::ServerCall& call, KeepAlives& all) : call_(call), all_(all) {}
-  // With an upstream stream of its own.
-  KeepAliveCall(rpc::ServerCall& call, upstream::Upstream& upstream, UpstreamLimits limits,
-                const mirror::Metrics& metrics)
-      : call_(call),
-        own_(std::make_unique<KeepAlives>(upstream, limits, metrics, onward_options(call, limits),
-                                          *this)),
-        all_(*own_) {}
-  ~KeepAliveCall() override { all_.forget(*this); }
+  Call(rpc::ServerCall& client, KeepAlives& service) : client_(client), service_(service) {}
+  ~Call() override { close(); }
 
   void on_message(std::string_view message) override {
-    int64_t lease = 0;
-    if (!parse_lease(message, etcdserverpb::LeaseKeepAliveRequest::kIDFieldNumber, lease)) {
-      return finish(etcd::errors::kUndecodable.status(), {});
+    const std::optional<int64_t> lease =
+        parse_lease(message, etcdserverpb::LeaseKeepAliveRequest::kIDFieldNumber);
+    if (!lease) return finish(etcd::errors::kUndecodable.status());
+    service_.metrics_.keepalives_in.add();
+    ++service_.waiting_;
+    renewals_.push_back({.lease = *lease});
+    Stream& stream = choose_stream();
+    stream.unanswered.push_back(&renewals_.back());
+    if (stream.call) {
+      send(stream, *lease);
+    } else if (!stream.pause.armed()) {
+      open(stream);
     }
-    lease_ = lease;
-    waiting_ = true;
-    all_.ask(lease, *this);
+    proceed();
   }
 
-  // A member goes on until it has answered what came before.
   void on_half_close() override {
     half_closed_ = true;
-    if (!waiting_) finish(Status(), {});
+    for (const auto& stream : streams_) pass_half_close(*stream);
+    proceed();
   }
-
-  void on_can_send() override {
-    if (std::exchange(blocked_, false) && !waiting_) call_.want_message();
-  }
-
-  void on_cancel(const Status&) override { all_.forget(*this); }
+  void on_can_send() override { proceed(); }
+  void on_cancel(const Status&) override { close(); }
 
  private:
-  friend class KeepAlives;
+  static constexpr size_t kRenewalBytes = 160;
 
-  void answer(std::string_view response) {
-    waiting_ = false;
-    call_.send(response);
-    if (half_closed_) return finish(Status(), {});
-    if (call_.can_send()) {
-      call_.want_message();
-    } else {
-      blocked_ = true;
+  struct Renewal {
+    int64_t lease;
+    std::optional<std::string> response{};
+  };
+
+  struct Stream final : rpc::ClientHandler {
+    explicit Stream(Call& the_owner)
+        : owner(the_owner), pause(owner.client_.executor(), [this] { owner.open(*this); }) {}
+    void on_message(std::string_view response) override { owner.on_response(*this, response); }
+    void on_finish(const rpc::CallResult& result) override { owner.on_end(*this, result); }
+
+    Call& owner;
+    std::unique_ptr<rpc::ClientCall> call;
+    std::list<Renewal*> unanswered;
+    int failures = 0;      // since the last response
+    bool resumed = false;  // the call replaces another, and has had no response yet
+    bool half_closed = false;
+    env::Timer pause;
+  };
+
+  Stream& choose_stream() {
+    const auto load = [](const auto& stream) { return stream->unanswered.size(); };
+    for (const auto& stream : streams_) {
+      if (load(stream) < kRenewalsPerStream) return *stream;
     }
+    if (streams_.size() < kMaxStreams) {
+      return *streams_.emplace_back(std::make_unique<Stream>(*this));
+    }
+    return **std::ranges::min_element(streams_, {}, load);
   }
 
-  void finish(const Status& status, const rpc::Metadata& trailing) {
-    waiting_ = false;
-    call_.finish(status, trailing);
+  void open(Stream& stream) {
+    stream.call = service_.upstream_.start(client::kLeaseKeepAlive.path,
+                                           {.stream = true, .repeat = upstream::Repeat::kNever},
+                                           onward_options(client_, service_.limits_), stream);
+    for (const Renewal* renewal : stream.unanswered) send(stream, renewal->lease);
+    stream.half_closed = false;
+    pass_half_close(stream);
   }
 
-  rpc::ServerCall& call_;
-  const std::unique_ptr<KeepAlives> own_;
-  KeepAlives& all_;
-  int64_t lease_ = 0;
-  bool waiting_ = false;  // in KeepAlives::waiting_, at place_
+  // etcd's gRPC proxy ends a half-closed stream without its responses, so a replacement waits.
+  void pass_half_close(Stream& stream) const {
+    if (!half_closed_ || !stream.call || (stream.resumed && !stream.unanswered.empty())) return;
+    if (!std::exchange(stream.half_closed, true)) stream.call->half_close();
+  }
+
+  void send(Stream& stream, int64_t lease) {
+    service_.metrics_.keepalives_out.add();
+    std::string request;
+    codec::append_int64_field(request, etcdserverpb::LeaseKeepAliveRequest::kIDFieldNumber, lease);
+    stream.call->send(request);
+  }
+
+  void on_response(Stream& stream, std::string_view response) {
+    stream.failures = 0;
+    stream.resumed = false;
+    // etcd's gRPC proxy does not answer in order.
+    const std::optional<int64_t> lease =
+        parse_lease(response, etcd::fields::LeaseKeepAliveResponse::kID);
+    const auto found = std::ranges::find_if(
+        stream.unanswered, [&](const Renewal* renewal) { return renewal->lease == lease; });
+    if (found != stream.unanswered.end()) {
+      (*found)->response = response;
+      stream.unanswered.erase(found);
+    }
+    if (stream.unanswered.empty()) pass_half_close(stream);
+    stream.call->want_message();
+    proceed();
+  }
+
+  void on_end(Stream& stream, const rpc::CallResult& result) {
+    const std::unique_ptr<rpc::ClientCall> ended = std::move(stream.call);  // it may own `result`
+    if (half_closed_ && stream.unanswered.empty()) return proceed();
+    const Status& status = result.status;
+    const bool resumed = std::exchange(stream.resumed, true);
+    if (etcd::is_token_error(status.message())) {
+      // A new stream gets a new token only if the proxy signs it.
+      if (!service_.upstream_.signs(client_.metadata())) {
+        return finish(resumed ? must_reopen() : status, result.trailing);
+      }
+    } else if (!status.ok() && !etcd::is_stream_loss(status)) {
+      return finish(status, result.trailing);
+    }
+    // A client that requires a leader learns that there is none even while it renews nothing.
+    if (stream.unanswered.empty() && !etcd::errors::kNoLeader.matches(status)) return;
+    if (++stream.failures < kMaxAttempts) return open(stream);
+    if (outlasts_outage(client_, service_.upstream_)) return stream.pause.arm(Resumption::kPauseMs);
+    finish(status, result.trailing);
+  }
+
+  // Sends the responses that are due, and reads the next request if there is room for it.
+  void proceed() {
+    for (; !renewals_.empty() && renewals_.front().response; renewals_.pop_front()) {
+      client_.send(*renewals_.front().response);
+      --service_.waiting_;
+    }
+    memory_.set(renewals_.size() * kRenewalBytes);
+    // The members end their streams first, or they would count each REST renewal as canceled.
+    const auto is_open = [](const auto& stream) { return stream->call != nullptr; };
+    if (half_closed_ && renewals_.empty() && std::ranges::none_of(streams_, is_open)) {
+      return finish(Status());
+    }
+    const bool room =
+        renewals_.empty() || (renewals_.size() < kMaxRenewals && !client_memory::over_budget());
+    if (room && client_.can_send()) client_.want_message();
+  }
+
+  void finish(const Status& status, const rpc::Metadata& trailing = {}) {
+    client_.finish(status, trailing);
+    close();
+  }
+
+  void close() {
+    for (const auto& stream : streams_) {
+      stream->call.reset();
+      stream->pause.cancel();
+      stream->unanswered.clear();
+    }
+    service_.waiting_ -= std::exchange(renewals_, {}).size();
+  }
+
+  rpc::ServerCall& client_;
+  KeepAlives& service_;
+  std::list<Renewal> renewals_;  // in the client's order
+  client_memory::Hold memory_;
+  std::vector<std::unique_ptr<Stream>> streams_;
   bool half_closed_ = false;
-  bool blocked_ = false;
-  std::list<KeepAliveCall*>::iterator place_;
 };
-
-KeepAlives::KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits,
-                       const mirror::Metrics& metrics)
-    : upstream_(upstream),
-      limits_(limits),
-      metrics_(metrics),
-      options_{.metadata = usage::forwarded_metadata({}, ""),
-               .max_receive_bytes = limits.max_receive_bytes} {}
-
-KeepAlives::KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits,
-                       const mirror::Metrics& metrics, rpc::CallOptions options,
-                       KeepAliveCall& client)
-    : upstream_(upstream),
-      limits_(limits),
-      metrics_(metrics),
-      options_(std::move(options)),
-      client_(&client) {}
-
-KeepAlives::~KeepAlives() { CHECK(waiting_.empty()); }
 
 void KeepAlives::add_to(rpc::Server& server) {
   server.add({"etcdserverpb.Lease", "LeaseKeepAlive", rpc::MethodKind::kBidiStream},
-             [this](rpc::ServerCall& call) -> std::unique_ptr<rpc::ServerHandler> {
-               if (has_credentials(call.metadata()) || rpc::find(call.metadata(), "hasleader")) {
-                 return std::make_unique<KeepAliveCall>(call, upstream_, limits_, metrics_);
-               }
-               return std::make_unique<KeepAliveCall>(call, *this);
-             });
-}
-
-void KeepAlives::ask(int64_t lease, KeepAliveCall& call) {
-  metrics_.keepalives_in.add();
-  std::list<KeepAliveCall*>& calls = waiting_[lease];
-  call.place_ = calls.insert(calls.end(), &call);
-  if (!stream_) {
-    open();
-  } else if (calls.size() == 1) {
-    send(lease);
-  }
-}
-
-void KeepAlives::open() {
-  stream_ = upstream_.start(client::kLeaseKeepAlive.path,
-                            {.stream = true, .repeat = upstream::Repeat::kNever}, options_, *this);
-  for (const auto& [lease, calls] : waiting_) send(lease);
-}
-
-void KeepAlives::send(int64_t lease) {
-  metrics_.keepalives_out.add();
-  std::string request;
-  codec::append_int64_field(request, etcdserverpb::LeaseKeepAliveRequest::kIDFieldNumber, lease);
-  stream_->send(request);
-}
-
-void KeepAlives::forget(KeepAliveCall& call) {
-  if (!std::exchange(call.waiting_, false)) return;
-  const auto calls = waiting_.find(call.lease_);
-  calls->second.erase(call.place_);
-  // The answer that comes then is nobody's.
-  if (calls->second.empty()) waiting_.erase(calls);
-}
-
-void KeepAlives::on_message(std::string_view response) {
-  attempts_ = 0;
-  resumed_ = false;
-  int64_t lease = 0;
-  if (parse_lease(response, etcd::fields::LeaseKeepAliveResponse::kID, lease)) {
-    if (const auto found = waiting_.find(lease); found != waiting_.end()) {
-      const std::list<KeepAliveCall*> calls = std::move(found->second);
-      waiting_.erase(found);
-      for (KeepAliveCall* call : calls) call->answer(response);
-    }
-  }
-  stream_->want_message();
-}
-
-void KeepAlives::on_finish(const rpc::CallResult& result) {
-  rpc::CallResult kept = result;
-  const bool token_refused = client_ != nullptr && etcd::is_token_error(kept.status.message());
-  // A new stream gets a new token if the proxy signs it. Any other token is the client's to renew.
-  const bool renewable = token_refused && upstream_.signs(options_.metadata);
-  if (std::exchange(resumed_, true) && token_refused && !renewable) {
-    kept.status = must_reopen();
-    attempts_ = kMaxAttempts;
-  }
-  stream_.reset();
-  if (waiting_.empty()) {
-    // Nothing to send again: only what the member itself has to say concerns the client.
-    if (client_ != nullptr && kept.executed == rpc::Executed::kYes) {
-      client_->finish(kept.status, kept.trailing);
-    }
-    return;
-  }
-  const bool may_reopen = renewable || kept.status.code() == StatusCode::kUnavailable;
-  if (may_reopen && ++attempts_ < kMaxAttempts) return open();
-  attempts_ = 0;
-  const auto waiting = std::exchange(waiting_, {});
-  for (const auto& [lease, calls] : waiting) {
-    for (KeepAliveCall* call : calls) call->finish(kept.status, kept.trailing);
-  }
+             [this](rpc::ServerCall& call) { return std::make_unique<Call>(call, *this); });
 }
 
 }  // namespace gatehouse::services

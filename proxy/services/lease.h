@@ -1,26 +1,15 @@
-// Lease.LeaseKeepAlive, many clients' streams on one upstream stream a loop.
+// Lease.LeaseKeepAlive. A renewal goes to a member as soon as the client sends it, and never
+// otherwise, so the lease of a silent client expires on time. Responses keep the requests' order.
 //
-// A keep-alive goes to the members when a client sends one, never otherwise: the lease of a client
-// that fell silent ends on time. Those for a lease that is being renewed this moment share that
-// answer. A client's requests are answered one after the other, in order.
-//
-// When the upstream stream breaks, what is unanswered is sent again over a new one, twice; then, or
-// for another error than Unavailable, the clients that wait get the error as the end of their
-// stream. A client's stream with a token or "hasleader" has an upstream stream of its own, which
-// moves in the same way; with "hasleader" its client also hears that there is none while nothing is
-// unanswered. A certificate user's upstream stream is also replaced when its token is refused.
+// Each client's stream has its own upstream streams, at the leader if that is known. It gets more
+// of them as its unanswered renewals grow, because an etcd follower forwards the renewals of one
+// stream one at a time. When an upstream stream is lost, another takes its unanswered renewals.
 //
 // Thread: the loop's.
 #pragma once
 
-#include <cstdint>
 #include <cstddef>
-#include <list>
-#include <memory>
-#include <string_view>
-#include <unordered_map>
 
-#include "common/rpc/client.h"
 #include "common/rpc/server.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/services/passthrough.h"
@@ -28,44 +17,31 @@
 
 namespace gatehouse::services {
 
-class KeepAliveCall;
-
-class KeepAlives final : private rpc::ClientHandler {
+class KeepAlives {
  public:
+  // Per client's stream. No request is read while kMaxRenewals are unanswered.
+  static constexpr size_t kMaxRenewals = 4096;
+  static constexpr size_t kMaxStreams = 64;
+  // Another upstream stream is opened when all have this many unanswered renewals.
+  static constexpr size_t kRenewalsPerStream = 16;
+  // Outside an outage, the client gets the error of this many streams in a row.
   static constexpr int kMaxAttempts = 3;
 
-  // All that is referred to outlives it.
-  KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits, const mirror::Metrics& metrics);
-  // For one client alone, with what came with its call.
-  KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits, const mirror::Metrics& metrics,
-             rpc::CallOptions options, KeepAliveCall& client);
-  ~KeepAlives();  // after all its calls
+  // The references outlive it, and it outlives its calls.
+  KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits, const mirror::Metrics& metrics)
+      : upstream_(upstream), limits_(limits), metrics_(metrics) {}
 
   void add_to(rpc::Server& server);
-  // Leases whose keep-alive has no answer yet.
-  size_t waiting() const { return waiting_.size(); }
+  // The unanswered renewals of all clients.
+  size_t waiting() const { return waiting_; }
 
  private:
-  friend class KeepAliveCall;
-
-  void ask(int64_t lease, KeepAliveCall& call);
-  void send(int64_t lease);
-  void open();
-  void forget(KeepAliveCall& call);
-
-  // rpc::ClientHandler
-  void on_message(std::string_view response) override;
-  void on_finish(const rpc::CallResult& result) override;
+  class Call;
 
   upstream::Upstream& upstream_;
   const UpstreamLimits limits_;
   const mirror::Metrics& metrics_;
-  const rpc::CallOptions options_;
-  KeepAliveCall* const client_ = nullptr;  // null: all those without a stream of their own
-  std::unique_ptr<rpc::ClientCall> stream_;
-  bool resumed_ = false;  // the stream replaces another and has had no answer yet
-  int attempts_ = 0;  // streams in a row that broke before an answer
-  std::unordered_map<int64_t, std::list<KeepAliveCall*>> waiting_;  // by lease; none is empty
+  size_t waiting_ = 0;
 };
 
 }  // namespace gatehouse::services

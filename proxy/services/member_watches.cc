@@ -5,10 +5,14 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/check.h"
 #include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
+#include "etcd/errors.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
+#include "etcd/stream_loss.h"
+#include "etcd/watch_frames.h"
 #include "proxy/mirror/history_check.h"
 
 namespace gatehouse::services {
@@ -42,11 +46,10 @@ MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client, WatchO
       metrics_(metrics),
       limits_(limits),
       resumption_(
-          upstream.executor(), rpc::find(client.metadata(), "hasleader") == "true",
-          [this] { open(); },
+          client, upstream, [this] { open(); },
           [this](const rpc::CallResult& result) {
-            call_.reset();
-            finish(result);
+            // The client may have canceled every watcher meanwhile.
+            watchers_.empty() && creations_.empty() ? close() : finish(result);
           }) {}
 
 void MemberWatches::open() {
@@ -59,85 +62,120 @@ void MemberWatches::open() {
   call_ = upstream_.start(client::kWatch.path,
                           {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
                           std::move(options), *this);
-  const std::deque<Creation> unanswered = std::exchange(creations_, {});
-  for (auto& [member_id, watched] : watchers_) {
-    watched.attachment = {.resumed_at = watched.next};
-    send_creation({member_id, watched, true}, watched.next);
-  }
-  for (const Creation& creation : unanswered) {
-    if (!creation.quiet) send_creation(creation, creation.watched.request.start);
-  }
-  if (cancelling_ != 0) call_->send(encode_cancel(cancelling_));
+  std::deque<Creation> unanswered = std::exchange(creations_, {});
+  for (auto& [id, watched] : watchers_) resume(watched);
+  for (Creation& creation : unanswered) queue_creation(std::move(creation));
 }
 
-void MemberWatches::send_creation(Creation creation, int64_t start) {
-  creation.watched.attachment.earlier_requests = progress_.requests;
-  call_->send(encode_create(creation.watched.request, creation.member_id, start));
+void MemberWatches::detach() {
+  call_.reset();
+  waits_ = false;
+  held_.reset();
+  relayed_.reset();
+  accepted_.clear();
+  std::erase_if(creations_,
+                [](const Creation& each) { return each.purpose != Creation::Purpose::kNew; });
+  for (auto it = watchers_.begin(); it != watchers_.end();) {
+    Watched& watched = (it++)->second;
+    watched.attachment.accepted = false;
+    if (watched.cancelling) cancel_now(watched.id);
+  }
+}
+
+void MemberWatches::resume(Watched& watched) {
+  watched.attachment = {.resumed_at = watched.next};
+  watched.attachment.member_id =
+      queue_creation({Creation::Purpose::kResume, watched.next, watched});
+}
+
+int64_t MemberWatches::queue_creation(Creation creation) {
+  creation.watched.attachment.member_id = next_member_id_;
   creations_.push_back(std::move(creation));
+  if (!one_at_a_time_ || creations_.size() == 1) send_creation(creations_.back());
+  return next_member_id_++;
+}
+
+void MemberWatches::send_creation(Creation& creation) {
+  Attachment& attachment = creation.watched.attachment;
+  attachment.earlier_requests = progress_.requests;
+  call_->send(encode_create(creation.watched.request, attachment.member_id, creation.start));
 }
 
 void MemberWatches::close() {
-  call_.reset();
   resumption_.cancel();
   cancelling_ = 0;
   metrics_.member_watchers.sub(static_cast<int64_t>(watchers_.size()));
   watchers_.clear();
-  member_ids_.clear();
   creations_.clear();
-  asked_ = false;
-  waits_ = false;
-  relayed_.reset();
-  held_.reset();
+  detach();
 }
 
-void MemberWatches::add(int64_t member_id, Watched watched) {
+MemberWatches::Watched& MemberWatches::add(Watched watched) {
   metrics_.member_watchers.add();
   follow_history(watched);
-  member_ids_[watched.id] = member_id;
-  watchers_.insert_or_assign(member_id, std::move(watched));
+  const int64_t id = watched.id;
+  const auto [entry, added] = watchers_.emplace(id, std::move(watched));
+  CHECK(added);
+  return entry->second;
 }
 
-void MemberWatches::remove(int64_t member_id) {
-  member_ids_.erase(watchers_.at(member_id).id);
-  watchers_.erase(member_id);
+void MemberWatches::attach(Watched& watched, const Attachment& attachment) {
+  watched.attachment = attachment;
+  accepted_[attachment.member_id] = &watched;
+}
+
+MemberWatches::Watched* MemberWatches::find_accepted(int64_t member_id) {
+  const auto found = accepted_.find(member_id);
+  return found == accepted_.end() ? nullptr : found->second;
+}
+
+void MemberWatches::remove(int64_t id) {
+  const Watched& watched = watchers_.at(id);
+  if (watched.attachment.accepted) accepted_.erase(watched.attachment.member_id);
+  if (watched.cancelling) --cancelling_;
+  watchers_.erase(id);
   metrics_.member_watchers.sub();
 }
 
-void MemberWatches::create(const WatchCreate& request, int64_t id, int64_t member_id) {
+void MemberWatches::create(const WatchCreate& request) {
   open();
-  asked_ = true;
-  send_creation({member_id, {.id = id, .request = request}, false}, request.start);
+  queue_creation({Creation::Purpose::kNew, request.start, {.id = 0, .request = request}});
 }
 
 void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next,
                               uint64_t history_id) {
   open();
-  const int64_t member_id = next_member_id_++;
-  const Watched watched{.id = id,
-                        .request = request,
-                        .next = next,
-                        .history_id = history_id,
-                        .attachment = {.resumed_at = next}};
-  add(member_id, watched);
-  send_creation({member_id, watched, true}, next);
+  resume(add({.id = id, .request = request, .next = next, .history_id = history_id}));
 }
 
 void MemberWatches::cancel(int64_t id) {
-  open();
-  asked_ = true;
-  cancelling_ = member_id(id);
-  call_->send(encode_cancel(cancelling_));
+  Watched& watched = watchers_.at(id);
+  if (!watched.attachment.accepted) return cancel_now(id);
+  if (std::exchange(watched.cancelling, true)) return;
+  ++cancelling_;
+  call_->send(encode_cancel(watched.attachment.member_id));
+}
+
+void MemberWatches::cancel_now(int64_t id) {
+  const Watched& watched = watchers_.at(id);
+  if (watched.attachment.accepted) call_->send(encode_cancel(watched.attachment.member_id));
+  const int64_t revision = std::max(header_.revision, progress_.revision);
+  remove(id);
+  owner_.on_member_ended(id);
+  output_.send(
+      etcd::encode_control(header_, {.watch_id = id, .revision = revision, .canceled = true}));
 }
 
 bool MemberWatches::movable(int64_t id) const {
-  const Watched& watched = watchers_.at(member_id(id));
-  return call_ && !asked_ && watched.attachment.live && !watched.partial;
+  const Watched& watched = watchers_.at(id);
+  return watched.attachment.accepted && watched.attachment.live && !watched.cancelling &&
+         !watched.partial;
 }
 
 void MemberWatches::give_up(int64_t id) {
   const int64_t gone = member_id(id);
-  remove(gone);
-  if (watchers_.empty()) return close();
+  remove(id);
+  if (watchers_.empty() && creations_.empty()) return close();
   call_->send(encode_cancel(gone));
 }
 
@@ -169,26 +207,28 @@ void MemberWatches::repeat_progress() {
 // the member is at the watcher's position both before and after creating it.
 void MemberWatches::replace_future_watchers() {
   if (!creations_.empty()) return;
-  for (const auto& [member_id, watched] : watchers_) {
+  for (const auto& [id, watched] : watchers_) {
     const int64_t start = watched.attachment.resumed_at;
     if (start <= progress_.revision || start == watched.request.start) continue;
     const Watched replacement{
         .id = watched.id, .request = watched.request, .next = progress_.revision + 1};
-    send_creation({next_member_id_++, replacement, true, member_id}, 0);
+    queue_creation({Creation::Purpose::kReplace, 0, replacement, watched.attachment.member_id});
   }
 }
 
 void MemberWatches::on_replacement(const Creation& creation, const WatchResponseHead& head) {
   if (head.canceled) return;
-  const auto old = watchers_.find(creation.replaces);
+  Watched* const old = find_accepted(creation.replaces);
   const int64_t next = creation.watched.next;
-  if (old == watchers_.end() || asked_ || old->second.next != next || head.revision + 1 != next) {
-    return call_->send(encode_cancel(creation.member_id));
+  if (old == nullptr || old->cancelling || old->next != next || head.revision + 1 != next) {
+    return call_->send(encode_cancel(head.watch_id));
   }
-  remove(creation.replaces);
-  add(creation.member_id, creation.watched);
+  accepted_.erase(creation.replaces);
+  attach(*old, creation.watched.attachment);
   call_->send(encode_cancel(creation.replaces));
-  if (creations_.empty() || creations_.front().replaces == 0) request_progress(/*own=*/true);
+  if (creations_.empty() || creations_.front().purpose != Creation::Purpose::kReplace) {
+    request_progress(/*own=*/true);
+  }
 }
 
 void MemberWatches::ask_progress() {
@@ -220,12 +260,12 @@ void MemberWatches::refresh_positions() {
 
 void MemberWatches::on_progress(int64_t revision, std::string_view response) {
   ++progress_.answers;
-  for (auto& [member_id, watched] : watchers_) {
+  for (auto& [id, watched] : watchers_) {
     Attachment& attachment = watched.attachment;
     // In etcd, the response to a creation can overtake the answer to an earlier progress request.
     const bool included = progress_.gatehouse || revision > attachment.created_at ||
                           progress_.answers > attachment.earlier_requests;
-    if (attachment.created_at == 0 || !included) continue;
+    if (!attachment.accepted || !included) continue;
     attachment.notified = revision;
     if (!progress_.reliable) continue;
     attachment.live = true;
@@ -266,7 +306,7 @@ void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
 
 void MemberWatches::note_history(std::string_view encoded) {
   history_ = etcd::decode_history(encoded).value_or(etcd::History());
-  for (auto& [member_id, watched] : watchers_) follow_history(watched);
+  for (auto& [id, watched] : watchers_) follow_history(watched);
 }
 
 void MemberWatches::follow_history(Watched& watched) const {
@@ -277,26 +317,23 @@ void MemberWatches::follow_history(Watched& watched) const {
   watched.diverged = watched.diverged || watched.next - 1 > inherited_revision(history_, former);
 }
 
-void MemberWatches::on_resumed(const Creation& creation, const WatchResponseHead& head,
-                               std::string_view response) {
-  const int64_t member_id = creation.member_id;
-  const auto found = watchers_.find(member_id);
-  if (found == watchers_.end()) return;
-  if (head.canceled) return end(member_id, as_end_of(response, found->second.id));
-  found->second.attachment = creation.watched.attachment;
-  if (!found->second.diverged) return;
-  call_->send(encode_cancel(member_id));
-  end(member_id, as_history_change(response, found->second.id));
+void MemberWatches::on_resumed(const Creation& creation, int64_t requested_id,
+                               const WatchResponseHead& head, std::string_view response) {
+  const int64_t id = creation.watched.id;
+  if (!watchers_.contains(id) || member_id(id) != requested_id) {
+    // The client has canceled it meanwhile.
+    if (!head.canceled) call_->send(encode_cancel(head.watch_id));
+    return;
+  }
+  if (head.canceled) return end(id, as_end_of(response, id));
+  Watched& watched = watchers_.at(id);
+  if (!watched.diverged) return attach(watched, creation.watched.attachment);
+  call_->send(encode_cancel(head.watch_id));
+  end(id, as_history_change(response, id));
 }
 
-void MemberWatches::end(int64_t member_id, std::string_view response) {
-  // A pending request to cancel it gets no other answer.
-  if (cancelling_ == member_id) {
-    cancelling_ = 0;
-    asked_ = false;
-  }
-  const int64_t id = watchers_.at(member_id).id;
-  remove(member_id);
+void MemberWatches::end(int64_t id, std::string_view response) {
+  remove(id);
   owner_.on_member_ended(id);
   // Otherwise the stream is ending in the middle of another response.
   if (!relayed_ && !output_.sending_large()) output_.relay(response);
@@ -305,12 +342,11 @@ void MemberWatches::end(int64_t member_id, std::string_view response) {
 void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_response) {
   // The client would resume these by itself, at revisions that now have other events.
   std::vector<std::pair<int64_t, std::string>> ends;
-  for (const auto& [member_id, watched] : watchers_) {
-    if (watched.diverged)
-      ends.emplace_back(member_id, as_history_change(last_response, watched.id));
+  for (const auto& [id, watched] : watchers_) {
+    if (watched.diverged) ends.emplace_back(id, as_history_change(last_response, id));
   }
-  for (const auto& [member_id, response] : ends) {
-    if (watchers_.contains(member_id)) end(member_id, response);
+  for (const auto& [id, response] : ends) {
+    if (watchers_.contains(id)) end(id, response);
   }
   owner_.on_member_finished(result);
 }
@@ -318,8 +354,9 @@ void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_
 void MemberWatches::on_message(std::string_view response) {
   // After a restore by etcdutl, a member knows neither its history nor a parent until it has a
   // leader. The stream would never report them, and its watchers could miss the restore.
-  if (progress_.gatehouse && !history_.known() && !creations_.empty()) {
-    const auto resumed = watchers_.find(creations_.front().member_id);
+  if (progress_.gatehouse && !history_.known() && !creations_.empty() &&
+      creations_.front().purpose == Creation::Purpose::kResume) {
+    const auto resumed = watchers_.find(creations_.front().watched.id);
     if (resumed != watchers_.end() && resumed->second.history_id != 0) {
       return on_finish({unavailable("gatehouse-proxy: the member does not know its history yet"),
                         {},
@@ -335,11 +372,11 @@ void MemberWatches::on_message(std::string_view response) {
     if (!creations_.empty()) on_created(head, response);
   } else if (head.watch_id == -1) {
     on_progress(head.revision, response);
-  } else if (const auto found = watchers_.find(head.watch_id); found != watchers_.end()) {
-    Watched& watched = found->second;
+  } else if (Watched* const found = find_accepted(head.watch_id)) {
+    Watched& watched = *found;
     const int64_t id = watched.id;
     if (head.canceled) {
-      end(head.watch_id, with_watch_id(response, id));
+      end(id, with_watch_id(response, id));
     } else if (head.events) {
       output_.relay(with_watch_id(response, id), head.fragment);
       on_events_sent(watched, head.fragment, next_revision(response));
@@ -364,8 +401,8 @@ void MemberWatches::on_part(std::string_view bytes, size_t remaining) {
     return finish({internal_error("gatehouse-proxy: the member's response is malformed"), {}});
   }
   const std::string_view head = bytes.substr(0, first ? response.head_bytes : 0);
-  if (const auto found = watchers_.find(response.watch_id); found != watchers_.end()) {
-    Watched& watched = found->second;
+  if (Watched* const found = find_accepted(response.watch_id)) {
+    Watched& watched = *found;
     std::string part = first ? with_watch_id(head, watched.id) : std::string();
     part += bytes.substr(head.size());
     output_.relay_part(std::move(part), remaining, response.fragment);
@@ -393,8 +430,8 @@ void MemberWatches::read_on() {
 }
 
 bool MemberWatches::needs_new_token(const Creation& creation, std::string_view refusal) const {
-  if (creation.replaces != 0) return false;
-  if (creation.quiet) return etcd::is_auth_error(refusal);
+  if (creation.purpose == Creation::Purpose::kReplace) return false;
+  if (creation.purpose == Creation::Purpose::kResume) return etcd::is_auth_error(refusal);
   // A member forgets its simple tokens when it restarts. Its own clients lose their streams then,
   // and log in again; a stream through the proxy would keep the dead token for ever.
   if (accepted_connection_ && *accepted_connection_ != upstream_.last_connection() &&
@@ -409,29 +446,49 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
 }
 
 void MemberWatches::on_created(const WatchResponseHead& head, std::string_view response) {
+  const int64_t requested_id = creations_.front().watched.attachment.member_id;
+  // A refusal has no ID, but that of etcd's gRPC proxy has no revision either.
+  const bool foreign = head.canceled ? head.revision == 0 : head.watch_id != requested_id;
+  if (foreign && !std::exchange(one_at_a_time_, true) && creations_.size() > 1) {
+    detach();  // the response may belong to any of them
+    return open();
+  }
   Creation creation = std::move(creations_.front());
   creations_.pop_front();
-  const int64_t id = creation.watched.id;
+  if (one_at_a_time_ && !creations_.empty()) send_creation(creations_.front());
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
     return finish({must_reopen(), {}, rpc::Executed::kMaybe}, response);
   }
   header_ = mirror::header_of(response);
   progress_.member = header_.member_id;
-  const int64_t start = creation.quiet ? creation.watched.next : creation.watched.request.start;
-  creation.watched.attachment.created_at = head.revision;
-  creation.watched.attachment.live = start == 0 || start > head.revision;
-  if (creation.replaces != 0) return on_replacement(creation, head);
+  Attachment& attachment = creation.watched.attachment;
+  attachment.member_id = head.watch_id;
+  attachment.accepted = true;
+  attachment.created_at = head.revision;
+  attachment.live = creation.start == 0 || creation.start > head.revision;
+  if (creation.purpose == Creation::Purpose::kReplace) return on_replacement(creation, head);
   if (!head.canceled) owner_.on_member_accepted(creation.watched.request);
-  if (creation.quiet) return on_resumed(creation, head, response);
-  asked_ = false;
-  if (head.canceled) return output_.relay(response);
-  const WatchCreate request = creation.watched.request;
-  if (!owner_.on_member_created(request, id, head.revision)) {
-    return call_->send(encode_cancel(creation.member_id));
+  if (creation.purpose == Creation::Purpose::kResume) {
+    return on_resumed(creation, requested_id, head, response);
   }
-  creation.watched.next = request.start > 0 ? request.start : head.revision + 1;
-  add(creation.member_id, std::move(creation.watched));
-  output_.relay(with_watch_id(response, id));
+  on_new(std::move(creation.watched), head, response);
+}
+
+void MemberWatches::on_new(Watched watched, const WatchResponseHead& head,
+                           std::string_view response) {
+  const std::optional<int64_t> id =
+      head.canceled ? std::nullopt : owner_.on_member_created(watched.request, head.revision);
+  if (id) {
+    watched.id = *id;
+    watched.next = watched.request.start > 0 ? watched.request.start : head.revision + 1;
+    accepted_[head.watch_id] = &add(std::move(watched));
+    output_.relay(with_watch_id(response, *id));
+  } else if (head.canceled) {
+    output_.relay(response);
+  } else {
+    call_->send(encode_cancel(head.watch_id));
+  }
+  owner_.on_member_answered(id);
 }
 
 bool MemberWatches::in_fragments() const {
@@ -441,18 +498,22 @@ bool MemberWatches::in_fragments() const {
 
 void MemberWatches::on_finish(const rpc::CallResult& result) {
   const rpc::CallResult kept = result;  // it may be the call's
-  call_.reset();
-  waits_ = false;
-  held_.reset();
-  // The stream may have crossed a GOAWAY, after which the same member takes a new connection.
-  const bool unprocessed =
-      kept.executed == rpc::Executed::kNo && kept.status.code() == StatusCode::kUnavailable;
-  if (watchers_.empty() && asked_ && unprocessed && !std::exchange(retried_, true)) return open();
-  if (watchers_.empty() || in_fragments() || !resumption_.on_end(kept)) {
-    return finish(kept);
+  if (in_fragments() || !etcd::is_stream_loss(kept.status)) return finish(kept);
+  detach();
+  if (watchers_.empty() && creations_.empty() && !etcd::errors::kNoLeader.matches(kept.status)) {
+    close();
+  } else if (watchers_.empty() && kept.executed == rpc::Executed::kNo) {
+    // The stream may have crossed a GOAWAY, after which the same member takes a new connection.
+    if (std::exchange(retried_, true)) return finish(kept);
+    open();
+  } else {
+    // Until it has a watcher, a REST client does not wait, and any client gets a member's error.
+    const bool resumable =
+        !watchers_.empty() || (kept.executed == rpc::Executed::kMaybe && !client_.in_process());
+    if (!resumable || !resumption_.on_end(kept)) return finish(kept);
+    metrics_.resumes.add();
   }
-  relayed_.reset();
-  metrics_.resumes.add();
+  owner_.on_member_ready();
 }
 
 }  // namespace gatehouse::services

@@ -1,15 +1,13 @@
 // MemberWatches: the watchers of one client's stream that a member feeds, over one upstream stream.
-// Towards the member each has an id of its own, since the client's ids are shared with the watchers
-// of mirrors. One may come from a mirror and go to one; the client does not notice.
+// Each has a second ID there, because the client's IDs are shared with the watchers of mirrors.
 //
-// When that stream ends, because its member dies, stops or does not answer, another one takes its
-// place, with all watchers from where the client has them: it misses nothing and is told nothing
-// twice. It hears of the end when no member takes them for too long (resumption.h), and when a
-// response was in flight in parts or fragments, whose rest only the same member has. It also
-// ends when the new member refuses the stream's token, which may have expired long ago. A watcher
-// is canceled if the new member's history lacks revisions that the client has seen.
+// When the upstream stream is lost, another resumes every watcher at its position, so that no event
+// is lost or repeated. The client's stream ends if no member takes over in time (resumption.h), if
+// a response was incomplete, or if the new member refuses the stream's token. A watcher is canceled
+// if the new member's history lacks revisions that the client has seen.
 //
-// A member answers creations in the order in which they come to it.
+// Creations are pipelined, because a member answers them in order. etcd's gRPC proxy does not, and
+// chooses its own IDs. A server that ignores an ID therefore gets one creation at a time.
 //
 // Thread: the upstream's loop.
 #pragma once
@@ -44,9 +42,12 @@ class MemberWatches final : private rpc::ClientHandler {
    public:
     // While true, responses wait for on_client_can_send().
     virtual bool member_paused() const = 0;
-    // A creation that the client asked for was accepted; false: its id is taken by now, so that the
-    // member is told to end it. Before the response is sent.
-    virtual bool on_member_created(const WatchCreate& request, int64_t id, int64_t revision) = 0;
+    // The member has accepted the oldest request of create(). Returns the watcher's ID, or nothing
+    // if the owner has refused it. Called before the response is sent.
+    virtual std::optional<int64_t> on_member_created(const WatchCreate& request,
+                                                     int64_t revision) = 0;
+    // That request has been answered. `id` is empty if it was refused. May call any method.
+    virtual void on_member_answered(std::optional<int64_t> id) = 0;
     // A member has authorized a new or resumed watcher.
     virtual void on_member_accepted(const WatchCreate& request) = 0;
     // Before the response that says so is sent.
@@ -71,24 +72,24 @@ class MemberWatches final : private rpc::ClientHandler {
                 UpstreamLimits limits);
   ~MemberWatches() { close(); }
 
-  // What the client asks for; the answer goes to it as it comes. One at a time.
-  void create(const WatchCreate& request, int64_t id) { create(request, id, next_member_id_++); }
-  // With an id that the member has given already: it refuses that in its own words.
-  void create_again(const WatchCreate& request, int64_t id) { create(request, id, member_id(id)); }
+  // The client's requests. Creations are answered in order.
+  void create(const WatchCreate& request);
   void cancel(int64_t id);
+  // The same without waiting for the member. Events that are still on their way are dropped.
+  void cancel_now(int64_t id);
   void ask_progress();
   // Asks again, because the answer is missing or could not be used.
   void repeat_progress();
   // Requests progress for the proxy's own use if the member has moved on, so that idle watchers do
   // not resume at a revision that has been compacted.
   void refresh_positions();
-  // The client's last request has no answer yet.
-  bool asked() const { return asked_; }
+  // A request of cancel() has no answer yet.
+  bool cancelling() const { return cancelling_ > 0; }
   bool can_send() const { return !call_ || call_->can_send(); }
 
-  int64_t member_id(int64_t id) const { return member_ids_.at(id); }
+  int64_t member_id(int64_t id) const { return watchers_.at(id).attachment.member_id; }
   // The watcher has been sent all events up to this revision.
-  int64_t position(int64_t id) const { return watchers_.at(member_id(id)).next - 1; }
+  int64_t position(int64_t id) const { return watchers_.at(id).next - 1; }
   // Whether all watchers have, according to the member.
   bool delivered(int64_t revision) const;
   bool reliable() const { return progress_.reliable; }
@@ -113,8 +114,10 @@ class MemberWatches final : private rpc::ClientHandler {
  private:
   // A watcher's state on the current upstream stream.
   struct Attachment {
+    int64_t member_id = 0;  // as requested, and once accepted, as answered
+    bool accepted = false;
     int64_t resumed_at = 0;       // its start revision, if the proxy chose it
-    int64_t created_at = 0;       // the member's revision; 0 until it has accepted the watcher
+    int64_t created_at = 0;       // the member's revision when it accepted the watcher
     size_t earlier_requests = 0;  // for progress, whose answers may not include the watcher
     int64_t notified = 0;         // by the last notification for the stream that included it
     bool live = false;            // its start revision was not compacted
@@ -126,13 +129,16 @@ class MemberWatches final : private rpc::ClientHandler {
     uint64_t history_id = 0;  // of that position; 0: unknown
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
+    bool cancelling = false;
     Attachment attachment{};
   };
   struct Creation {
-    int64_t member_id;
+    // For the client's request, for a watcher that it has already, or by replace_future_watchers().
+    enum class Purpose : uint8_t { kNew, kResume, kReplace };
+    Purpose purpose;
+    int64_t start;
     Watched watched;
-    bool quiet;  // the client has had its answer long ago
-    int64_t replaces = 0;  // a member ID; see replace_future_watchers()
+    int64_t replaces = 0;  // a member ID
   };
   // A message, or its first part, that arrived during a pause or a mirror's large response.
   struct Held {
@@ -141,10 +147,19 @@ class MemberWatches final : private rpc::ClientHandler {
     client_memory::Hold memory;
   };
 
-  void create(const WatchCreate& request, int64_t id, int64_t member_id);
-  // Creates anew what was on the stream before.
+  // Above any ID that a server would choose, so that the first response shows whether ours count.
+  static constexpr int64_t kFirstMemberId = 1 << 20;
+
+  // Opens a stream unless there is one, and repeats on it what the previous one had.
   void open();
-  void send_creation(Creation creation, int64_t start);
+  // Forgets the stream, and answers the cancellations that it owed.
+  void detach();
+  void resume(Watched& watched);
+  // Returns the member ID that it requests.
+  int64_t queue_creation(Creation creation);
+  void send_creation(Creation& creation);
+  Watched* find_accepted(int64_t member_id);
+  void attach(Watched& watched, const Attachment& attachment);
   void replace_future_watchers();
   void on_replacement(const Creation& creation, const WatchResponseHead& head);
   bool in_fragments() const;
@@ -156,16 +171,17 @@ class MemberWatches final : private rpc::ClientHandler {
   void request_progress(bool own);
   bool hold(std::string_view bytes, size_t remaining);
   void read_on();
-  void add(int64_t member_id, Watched watched);
-  void remove(int64_t member_id);
+  Watched& add(Watched watched);
+  void remove(int64_t id);
   bool needs_new_token(const Creation& creation, std::string_view refusal) const;
   void follow_history(Watched& watched) const;
   void note_history(std::string_view encoded);
-  void on_resumed(const Creation& creation, const WatchResponseHead& head,
+  void on_resumed(const Creation& creation, int64_t requested_id, const WatchResponseHead& head,
                   std::string_view response);
   // Sends `response` as the watcher's last.
-  void end(int64_t member_id, std::string_view response);
+  void end(int64_t id, std::string_view response);
   void on_created(const WatchResponseHead& head, std::string_view response);
+  void on_new(Watched watched, const WatchResponseHead& head, std::string_view response);
 
   // rpc::ClientHandler
   void on_initial_metadata(const rpc::Metadata& metadata) override;
@@ -184,15 +200,15 @@ class MemberWatches final : private rpc::ClientHandler {
   const uint64_t started_ms_ = upstream_.executor().now_ms();
   std::unique_ptr<rpc::ClientCall> call_;  // while there is something to watch or to ask
   Resumption resumption_;
-  std::map<int64_t, Watched> watchers_;  // by the member's id
-  std::map<int64_t, int64_t> member_ids_;  // by the client's id
-  std::deque<Creation> creations_;       // not answered, in order
-  int64_t next_member_id_ = 1;           // 0 would let it choose
-  int64_t cancelling_ = 0;
+  std::map<int64_t, Watched> watchers_;   // by the client's ID
+  std::map<int64_t, Watched*> accepted_;  // on the current stream, by the member's ID
+  std::deque<Creation> creations_;        // not answered, in order
+  bool one_at_a_time_ = false;            // only the first of them has been sent
+  int64_t next_member_id_ = kFirstMemberId;
+  size_t cancelling_ = 0;
   etcd::History history_;  // as the current member has reported it
   etcd::ResponseHeader header_;
   std::optional<uint64_t> accepted_connection_;  // Upstream::last_connection() at the first watcher
-  bool asked_ = false;
   bool retried_ = false;  // a stream that no member had processed was opened again
   bool waits_ = false;  // for room towards the client
   std::unique_ptr<client::WatchReader> relayed_;  // of a response that arrives in parts

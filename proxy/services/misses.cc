@@ -1,5 +1,6 @@
 #include "proxy/services/misses.h"
 
+#include <optional>
 #include <utility>
 
 #include "common/base/check.h"
@@ -17,6 +18,7 @@ struct Flight {
   std::unique_ptr<MemberCall> call;
   std::list<Misses::Waiter*> now;   // of the call under way
   std::list<Misses::Waiter*> next;  // of the one after it
+  std::optional<env::Timer> gathering;
 };
 
 namespace {
@@ -37,6 +39,7 @@ Misses::~Misses() { CHECK(flights_.empty()); }
 bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool may_join,
                  Waiter& waiter) {
   std::string key = waiter.accepts_large() ? "L" : "W";
+  key += waiter.wait_for_ready() ? 'W' : 'F';
   append_part(key, request);
   for (const auto& [name, value] : metadata) {
     if (name == usage::kForwardedFor) continue;  // a shared read counts for its first client
@@ -61,7 +64,12 @@ bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_vi
   waiter.list_ = found && !may_join ? &flight.next : &flight.now;
   const bool shared = !waiter.list_->empty();
   waiter.place_ = waiter.list_->insert(waiter.list_->end(), &waiter);
-  if (!flight.call) start(flight);
+  if (!flight.call) {
+    start(flight);
+  } else if (!shared) {
+    flight.gathering.emplace(upstream_.executor(), [this, &flight] { start_next_early(flight); });
+    flight.gathering->arm(kGatherMs);
+  }
   return shared;
 }
 
@@ -73,6 +81,7 @@ void Misses::start(Flight& flight) {
   rpc::CallOptions options;
   options.metadata = flight.metadata;
   options.max_receive_bytes = limits_.max_receive_bytes;
+  options.wait_for_ready = flight.now.front()->wait_for_ready();
   if (timeout_ms_ != 0) options.deadline_ms = upstream_.executor().now_ms() + timeout_ms_;
   MemberCall::Large large;
   if (flight.now.front()->accepts_large()) {
@@ -106,6 +115,17 @@ void Misses::start_next(Flight& flight) {
   flights_.erase(flights_.find(flight.key));
 }
 
+void Misses::start_next_early(Flight& flight) {
+  if (flight.next.empty()) return;
+  auto earlier = flights_.extract(flight.key);
+  const std::string key = std::exchange(flight.key, unique_key());
+  earlier.key() = flight.key;
+  flights_.insert(std::move(earlier));
+  for (Waiter* waiter : std::exchange(flight.next, {})) {
+    join(key, flight.metadata, flight.request, /*may_join=*/true, *waiter);
+  }
+}
+
 void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t size) {
   if (flight.now.size() > 1) {
     flight.memory = client_memory::try_hold(size);
@@ -115,8 +135,7 @@ void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t si
   flight.now.pop_front();
   waiter.list_ = nullptr;
   for (Waiter* other : std::exchange(flight.now, {})) {
-    // A key that no other read has.
-    join(std::to_string(++unshared_calls_), flight.metadata, flight.request, true, *other);
+    join(unique_key(), flight.metadata, flight.request, true, *other);
   }
   std::unique_ptr<MemberCall> call = std::move(flight.call);
   if (path_ == client::kRange.path)

@@ -3,7 +3,7 @@
 //
 // A serializable read joins a call that is under way. A linearizable one may not - that call may
 // have read before a write that the newcomer knows of - so it joins the next, which starts when the
-// one under way has ended.
+// one in flight has ended, or after kGatherMs, so that sharing never costs a round trip.
 //
 // A large response is relayed in parts if one reader waits for it. Several readers share one copy
 // if the memory budget has room, and otherwise get a call each, so that none waits for another.
@@ -28,6 +28,8 @@ namespace gatehouse::services {
 
 class Misses {
  public:
+  static constexpr uint64_t kGatherMs = 2;
+
   struct SharedResponse {
     client_memory::OptionalHold memory;
     std::shared_ptr<const std::string> bytes;
@@ -40,6 +42,9 @@ class Misses {
     virtual void on_metadata(const rpc::Metadata& metadata) { static_cast<void>(metadata); }
     // From a later turn, once.
     virtual void on_answer(const rpc::CallResult& result, std::string_view response) = 0;
+
+    // See rpc::CallOptions.
+    virtual bool wait_for_ready() const { return false; }
 
     // If true, a large response arrives through one of the next two instead of on_answer().
     virtual bool accepts_large() const { return false; }
@@ -78,6 +83,9 @@ class Misses {
   void on_answer(Flight& flight, MemberCall::Answer& answer);
   void on_large(Flight& flight, const MemberCall::Answer& first, size_t size);
   void start_next(Flight& flight);
+  void start_next_early(Flight& flight);
+  // A key that no other read has.
+  std::string unique_key() { return std::to_string(++unshared_calls_); }
 
   upstream::Upstream& upstream_;
   const std::string path_;

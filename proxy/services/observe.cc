@@ -48,8 +48,7 @@ class ObserveCall final : public rpc::ServerHandler {
         upstream_(upstream),
         limits_(limits),
         resumption_(
-            upstream.executor(), rpc::find(client.metadata(), "hasleader") == "true",
-            [this] { open(); },
+            client, upstream, [this] { open(); },
             [this](const rpc::CallResult& result) {
               member_.reset();
               client_.finish(result.status, result.trailing);

@@ -168,6 +168,7 @@ rpc::CallOptions onward_options(const rpc::ServerCall& call, UpstreamLimits limi
   options.metadata = usage::forwarded_metadata(call.metadata(), call.peer().address);
   options.deadline_ms = call.deadline_ms();
   options.max_receive_bytes = limits.max_receive_bytes;
+  options.wait_for_ready = !call.in_process();
   return options;
 }
 

@@ -39,7 +39,8 @@ rpc::Server::HandlerFactory passthrough_factory(upstream::Upstream& upstream, co
 // A member's words for a call of which nobody knows whether it was carried out.
 Status timed_out();
 
-// The options of a call that goes on to a member: the client's metadata and deadline.
+// The options of a call that goes on to a member: the client's metadata and deadline. Only
+// the calls of gRPC clients wait during an outage.
 rpc::CallOptions onward_options(const rpc::ServerCall& call, UpstreamLimits limits);
 
 }  // namespace gatehouse::services

@@ -63,9 +63,12 @@ void Relay::resume() {
   const std::optional<std::string> request = splicer_.restart(range_->request);
   if (!request) return end(failure_.status, failure_.trailing);
   responding_ = false;
-  member_ = range_->upstream->start(
-      client::kRange.path, {.repeat = upstream::Repeat::kUntilAnswered},
-      {.metadata = range_->metadata, .deadline_ms = client_.deadline_ms()}, *this);
+  member_ =
+      range_->upstream->start(client::kRange.path, {.repeat = upstream::Repeat::kUntilAnswered},
+                              {.metadata = range_->metadata,
+                               .deadline_ms = client_.deadline_ms(),
+                               .wait_for_ready = !client_.in_process()},
+                              *this);
   member_->send(*request);
   member_->half_close();
 }

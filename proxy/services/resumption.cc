@@ -15,17 +15,19 @@ bool is_leaderless(const Status& status) { return etcd::errors::kNoLeader.matche
 
 }  // namespace
 
-Resumption::Resumption(env::Executor& executor, bool wants_leader, UniqueFunction<void()> open,
+Resumption::Resumption(const rpc::ServerCall& client, upstream::Upstream& upstream,
+                       UniqueFunction<void()> open,
                        UniqueFunction<void(const rpc::CallResult& result)> fail)
-    : executor_(executor),
-      wants_leader_(wants_leader),
+    : client_(client),
+      upstream_(upstream),
+      wants_leader_(rpc::find(client.metadata(), "hasleader") == "true"),
       fail_(std::move(fail)),
-      open_timer_(executor, std::move(open)),
-      patience_timer_(executor, [this] { on_patience_over(); }) {}
+      open_timer_(upstream.executor(), std::move(open)),
+      patience_timer_(upstream.executor(), [this] { on_patience_over(); }) {}
 
 void Resumption::on_opened() {
   open_timer_.cancel();
-  opened_ms_ = executor_.now_ms();
+  opened_ms_ = upstream_.executor().now_ms();
 }
 
 void Resumption::forget_end() {
@@ -36,10 +38,11 @@ void Resumption::forget_end() {
 bool Resumption::on_end(const rpc::CallResult& result) {
   if (!etcd::is_stream_loss(result.status)) return false;
   // Its member had none for a while, and no other has one.
-  if (end_ && is_leaderless(end_->status) && is_leaderless(result.status)) return false;
+  const bool leaderless = end_ && is_leaderless(end_->status) && is_leaderless(result.status);
+  if (leaderless && !outlasts_outage(client_, upstream_)) return false;
   if (!end_) patience_timer_.arm(wants_leader_ ? kLeaderlessMs : kPatienceMs);
   end_ = result;
-  const uint64_t now = executor_.now_ms();
+  const uint64_t now = upstream_.executor().now_ms();
   const uint64_t due = opened_ms_ + kPauseMs;
   open_timer_.arm(due > now ? due - now : 0);
   return true;
@@ -51,6 +54,7 @@ void Resumption::cancel() {
 }
 
 void Resumption::on_patience_over() {
+  if (outlasts_outage(client_, upstream_)) return patience_timer_.arm(kPauseMs);
   rpc::CallResult result = *end_;
   cancel();
   if (wants_leader_) result = {etcd::errors::kNoLeader.status(), {}, rpc::Executed::kMaybe};

@@ -13,6 +13,8 @@
 #include "common/base/unique_function.h"
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
+#include "common/rpc/server.h"
+#include "proxy/upstream/upstream.h"
 
 namespace gatehouse::services {
 
@@ -24,6 +26,11 @@ inline Status must_reopen() {
       "it again");
 }
 
+// Whether this client's stream stays open for now, although no member serves it.
+inline bool outlasts_outage(const rpc::ServerCall& client, upstream::Upstream& upstream) {
+  return !client.in_process() && upstream.keeps_streams();
+}
+
 class Resumption {
  public:
   static constexpr uint64_t kPatienceMs = 10'000;
@@ -33,8 +40,8 @@ class Resumption {
 
   // `open` is to start another stream; `fail` to tell the client this end, no member having
   // answered for so long. Neither comes after cancel() or within on_end().
-  Resumption(env::Executor& executor, bool wants_leader, UniqueFunction<void()> open,
-             UniqueFunction<void(const rpc::CallResult& result)> fail);
+  Resumption(const rpc::ServerCall& client, upstream::Upstream& upstream,
+             UniqueFunction<void()> open, UniqueFunction<void(const rpc::CallResult& result)> fail);
 
   void on_opened();
   void on_heard() {
@@ -48,7 +55,8 @@ class Resumption {
   void forget_end();
   void on_patience_over();
 
-  env::Executor& executor_;
+  const rpc::ServerCall& client_;
+  upstream::Upstream& upstream_;
   const bool wants_leader_;
   UniqueFunction<void(const rpc::CallResult& result)> fail_;
   env::Timer open_timer_;

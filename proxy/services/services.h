@@ -44,9 +44,8 @@ struct FromMirrors {
   WatchService watch;
 };
 
-// Every RPC of all_rpcs(), passed on to the members as they are, but for keep-alives, which are
-// merged, watches, which outlast the member they are on, and what the mirrors answer, where there
-// are any. The rest is of the loop on which `server` serves and outlives it.
+// Adds every RPC of all_rpcs(). Calls are forwarded unless a mirror can answer them, and streams
+// outlast the member that serves them. The references belong to the server's loop and outlive it.
 void add_services(rpc::Server& server, upstream::Upstream& upstream, const Options& options,
                   KeepAlives& keep_alives, FromMirrors& from_mirrors);
 

@@ -42,20 +42,14 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   bool wants_leader() const { return wants_leader_ && sequencer_.open(); }
+  const rpc::ServerCall& client() const { return call_; }
   WatchSequencer& sequencer() { return sequencer_; }
 
   // rpc::ServerHandler
   void on_message(std::string_view bytes) override {
-    request_ = parse_watch_request(bytes);
-    if (!request_) {
-      return sequencer_.finish(etcd::errors::kUndecodable.status());
-    }
-    // No header of ours is older than what this client has seen.
-    Mirror* const mirror = mirror_of(*request_);
-    if (mirror != nullptr && mirror->can_reach() && mirror->store.revision() < floor()) {
-      return service_.reader_.wait_for(*mirror, floor(), *this);
-    }
-    take();
+    next_ = parse_watch_request(bytes);
+    if (!next_) return sequencer_.finish(etcd::errors::kUndecodable.status());
+    proceed();
   }
 
   // The client only says that it will create no more.
@@ -74,36 +68,40 @@ class WatchCall final : public rpc::ServerHandler,
   int64_t floor() const override {
     return service_.reader_.floor_of(gateway::session_of(call_.peer()));
   }
-  void on_ready() override { want_next(); }
+  void on_ready() override {
+    // The sequencer must not get a request from within its own callback.
+    next_ ? proceed_timer_.arm(0) : want_next();
+  }
   void on_closed() override {
+    stop_waiting();
+    next_.reset();
+  }
+
+  void stop_waiting() {
     service_.reader_.cancel(*this);
     service_.authorizer_.cancel(*this);
   }
 
-  // As at a member, a request is answered before the next one is read.
   void want_next() {
-    if (!waiting() && !creating_ && sequencer_.ready()) call_.want_message();
+    if (!next_ && sequencer_.ready()) call_.want_message();
   }
 
-  // Which mirror's revision the answer will tell; null: none's, or of one that gets no further.
-  Mirror* mirror_of(const WatchRequest& request) {
-    Mirror* mirror = nullptr;
-    if (request.kind == WatchRequest::Kind::kCreate) {
-      mirror = service_.reader_.find({request.create.key, request.create.range_end});
-    } else if (request.kind == WatchRequest::Kind::kCancel) {
-      mirror = sequencer_.mirror_of(request.cancel_id);
+  void proceed() {
+    if (!next_) return want_next();
+    if (pending_) {
+      // During an outage, only the mirror can answer.
+      if (!service_.upstream_.usable()) return;
+      stop_waiting();
+      pass_pending();
     }
-    return mirror != nullptr && mirror->serving(named_) ? mirror : nullptr;
-  }
-
-  void take() {
-    const WatchRequest request = *std::exchange(request_, std::nullopt);
+    if (next_->kind != WatchRequest::Kind::kProgress && sequencer_.notifying()) return;
+    WatchRequest request = *std::exchange(next_, std::nullopt);
     switch (request.kind) {
       case WatchRequest::Kind::kCreate:
-        create(request.create);
+        create(std::move(request));
         break;
       case WatchRequest::Kind::kCancel:
-        sequencer_.cancel(request.cancel_id);
+        cancel(std::move(request));
         break;
       case WatchRequest::Kind::kProgress:
         sequencer_.request_progress();
@@ -114,43 +112,56 @@ class WatchCall final : public rpc::ServerHandler,
     want_next();
   }
 
-  void create(const WatchCreate& request) {
-    if (!client_memory::StandingHold::has_room(WatchSequencer::watcher_bytes(request))) {
-      count_reached(Limit::kWatchers);
-      return sequencer_.refuse(etcd::kNoMemoryForWatcher);
-    }
-    const mirror::KeyRange range{request.key, request.range_end};
-    const bool empty = !range.point() && !range.open() && range.end <= range.key;
-    const int64_t id = sequencer_.id_for(request);
-    // What may be wrong is a member's to judge, in the words and by the rules of its release: from
-    // a negative start it watches from now on, or not at all.
-    if (request.start < 0 || empty) return sequencer_.forward(request, id);
-    if (sequencer_.has(id)) return sequencer_.refuse_duplicate(request, id);
-    Mirror* const mirror = service_.reader_.find(range);
-    if (mirror == nullptr || !may_begin(*mirror, request, request.start)) {
-      return sequencer_.forward(request, id);
-    }
-    creating_ = Creating{mirror, request, id};
-    // The probe is anonymous, too: it fails once authentication is on.
-    const int64_t history = request.start <= mirror->store.revision() ? request.start : 0;
-    if (!named_) return service_.reader_.wait_current(*mirror, *this, history);
-    service_.authorizer_.ask(call_.metadata(), *mirror, range, /*serializable=*/false, *this);
+  // Hands the pending request to the sequencer without the mirror's help.
+  void pass_pending() {
+    const WatchRequest request = *std::exchange(pending_, std::nullopt);
+    if (request.kind == WatchRequest::Kind::kCancel) return sequencer_.cancel(request.cancel_id);
+    sequencer_.forward(request.create);
   }
 
-  // Authorizer::Waiter. What is current then is current enough for "from now on", too.
-  void on_authorized(int64_t revision) override {
-    const WatchCreate& request = creating_->request;
-    // The one before may have gone.
-    creating_->mirror = service_.reader_.find({request.key, request.range_end});
-    if (revision != 0 && creating_->mirror != nullptr && creating_->mirror->can_reach()) {
-      if (request.start > 0 && request.start <= creating_->mirror->store.revision()) {
-        return service_.reader_.wait_current(*creating_->mirror, *this, request.start);
-      }
-      return service_.reader_.wait_for(*creating_->mirror, revision, *this);
+  // The events of the client's own writes precede the cancellation.
+  void cancel(WatchRequest request) {
+    Mirror* const mirror = sequencer_.mirror_of(request.cancel_id);
+    if (mirror == nullptr || !mirror->serving(named_) || !mirror->can_reach() ||
+        mirror->store.revision() >= floor()) {
+      return sequencer_.cancel(request.cancel_id);
     }
-    const Creating creating = *std::exchange(creating_, std::nullopt);
-    sequencer_.forward(creating.request, creating.id);
-    want_next();
+    pending_ = std::move(request);
+    service_.reader_.wait_for(*mirror, floor(), *this);
+  }
+
+  void create(WatchRequest message) {
+    if (!client_memory::StandingHold::has_room(WatchSequencer::watcher_bytes(message.create))) {
+      count_reached(Limit::kWatchers);
+      return sequencer_.refuse_for_memory();
+    }
+    const WatchCreate& request = pending_.emplace(std::move(message)).create;
+    const mirror::KeyRange range{request.key, request.range_end};
+    const bool empty = !range.point() && !range.open() && range.end <= range.key;
+    // Releases differ in what they do with an empty range or a negative start.
+    if (request.start < 0 || empty || !sequencer_.idle()) return pass_pending();
+    mirror_ = service_.reader_.find(range);
+    if (mirror_ == nullptr || !may_begin(*mirror_, request, request.start)) return pass_pending();
+    // The probe is anonymous, too: it fails once authentication is on.
+    const int64_t history = request.start <= mirror_->store.revision() ? request.start : 0;
+    if (!named_) return service_.reader_.wait_current(*mirror_, *this, history);
+    // A permission check would take one round trip, and the check for a compaction another.
+    if (history != 0 && mirror_->by_use()) return pass_pending();
+    service_.authorizer_.ask(call_.metadata(), *mirror_, range, /*serializable=*/false, *this);
+  }
+
+  // Authorizer::Waiter
+  void on_authorized(int64_t revision) override {
+    const WatchCreate& request = pending_->create;
+    mirror_ = service_.reader_.find({request.key, request.range_end});  // it may have been replaced
+    if (revision != 0 && mirror_ != nullptr && mirror_->can_reach()) {
+      if (request.start > 0 && request.start <= mirror_->store.revision()) {
+        return service_.reader_.wait_current(*mirror_, *this, request.start);
+      }
+      return service_.reader_.wait_for(*mirror_, revision, *this);
+    }
+    pass_pending();
+    proceed();
   }
 
   bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
@@ -160,34 +171,34 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   // mirror::Reader::Waiter
-  void on_reached(const Status& status) override {
-    if (request_) return take();  // also while no member answers
-    CHECK(creating_.has_value());
-    const Creating creating = *std::exchange(creating_, std::nullopt);
-    // The mirror also serves during an outage, but not a start that a member reports as compacted.
-    if (status.code() != StatusCode::kOutOfRange &&
-        may_begin(*creating.mirror, creating.request, creating.request.start)) {
-      sequencer_.add(service_.group_of(*creating.mirror), creating.request, creating.id,
-                     /*confirmed=*/named_ || status.ok());
-    } else {
-      sequencer_.forward(creating.request, creating.id);
-    }
-    want_next();
+  bool needs_contents() const override {
+    return pending_->kind != WatchRequest::Kind::kCreate || pending_->create.start != 0;
   }
-
-  struct Creating {
-    Mirror* mirror;
-    WatchCreate request;
-    int64_t id;
-  };
+  void on_reached(const Status& status) override {
+    // The mirror also serves during an outage, but not a start that a member reports as compacted.
+    if (pending_->kind == WatchRequest::Kind::kCreate && status.code() != StatusCode::kOutOfRange &&
+        may_begin(*mirror_, pending_->create, pending_->create.start)) {
+      const int64_t revision = status.ok() ? awaited_revision() : 0;
+      if (revision > mirror_->store.revision()) {
+        service_.reader_.raise_floor(gateway::session_of(call_.peer()), revision);
+      }
+      sequencer_.add(service_.group_of(*mirror_), std::exchange(pending_, std::nullopt)->create,
+                     revision, /*confirmed=*/named_ || status.ok());
+    } else {
+      pass_pending();
+    }
+    proceed();
+  }
 
   rpc::ServerCall& call_;
   WatchService& service_;
   const bool named_;  // who came with a token
   const bool wants_leader_;
   const std::list<WatchCall*>::iterator place_;
-  std::optional<WatchRequest> request_;  // came, and waits for its mirror
-  std::optional<Creating> creating_;
+  std::optional<WatchRequest> pending_;  // waits for a mirror or a permission check
+  Mirror* mirror_ = nullptr;             // of a pending creation
+  std::optional<WatchRequest> next_;     // has been read, but not begun
+  env::Timer proceed_timer_{call_.executor(), [this] { proceed(); }};
   WatchSequencer sequencer_;
 };
 
@@ -249,18 +260,23 @@ void WatchService::end_streams() {
 
 void WatchService::look_for_leader() {
   const uint64_t now = reader_.executor().now_ms();
-  bool leaderless = false;
-  for (const Group& each : groups_) {
-    if (each.group->mirror().locked_out()) continue;  // it has no watchers
-    const uint64_t since = each.group->mirror().cut_off_since_ms();
-    leaderless = leaderless || (since != 0 && since + kLeaderlessMs <= now);
+  std::vector<const Mirror*> leaderless;
+  for (Group& each : groups_) {
+    const Mirror& mirror = each.group->mirror();
+    if (mirror.disputed(now)) each.quorum_ms = now;
+    const uint64_t since = mirror.cut_off_since_ms();
+    if (since != 0 && std::max(since, each.quorum_ms) + kLeaderlessMs <= now) {
+      leaderless.push_back(&mirror);
+    }
   }
   bool any = false;
   std::vector<WatchCall*> ended;
   for (WatchCall* call : calls_) {
     if (!call->wants_leader()) continue;
     any = true;
-    if (leaderless && call->sequencer().has_mirrored()) ended.push_back(call);
+    if (leaderless.empty() || outlasts_outage(call->client(), upstream_)) continue;
+    const auto feeds = [call](const Mirror* each) { return call->sequencer().is_fed_by(*each); };
+    if (std::ranges::any_of(leaderless, feeds)) ended.push_back(call);
   }
   for (WatchCall* call : ended) call->sequencer().finish(etcd::errors::kNoLeader.status());
   if (any) leader_timer_.arm(kLeaderLookMs);

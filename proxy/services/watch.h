@@ -1,24 +1,20 @@
-// Watch out of the mirrors: one watch of a mirror at a member feeds all watchers of ranges within
-// it.
+// The Watch service. One watch of a mirror feeds all watchers of ranges within it. The other
+// watchers of a client's stream are forwarded, over one upstream stream.
 //
-// Each watcher of a client's stream is either of a mirror - its range is in one, and its start in
-// the mirror's window - or of a member, over one upstream stream for all such watchers of the
-// client's stream. Ids are given out here, as a member gives them, and any that a client chooses is
-// taken; towards the member a watcher has an id of its own. What may be refused (an empty range, a
-// negative start) and what the window does not reach is a member's. Requests are answered one after
-// the other, with no header older than what the client's connection has seen. Who comes with a
-// token is authorised (authorizer.h) for each watcher that he makes, and not again, as at a member.
-// An anonymous watcher needs an anonymous probe to succeed; see provisional_watch.h for outages.
+// A new watcher joins a mirror if the mirror has its range and its start revision. First a probe
+// finds the cluster's revision, so that "from now on" is not before anything the client has seen.
+// With a token, the permission check (authorizer.h) is that probe; as at a member, it is not
+// repeated. See provisional_watch.h for outages, and watch_sequencer.h for order and progress.
 //
-// "From now on" is not before what the client can know of: a watcher with start_revision 0 is made
-// after a probe for the cluster's revision. See watch_sequencer.h for progress notifications.
+// A client that sends its next request without waiting must not pay a probe for each. Its creations
+// are forwarded, and move to their mirrors as the member accepts them.
 //
 // A watcher moves to a member, at its current revision, when it falls out of the mirror's window or
 // the mirror is dropped. A forwarded watcher moves to a mirror that can serve it at its next event
 // or refresh. The client notices neither.
 //
-// With "hasleader: true" a stream with watchers of mirrors ends with Unavailable
-// "etcdserver: no leader" after three seconds without any upstream watch.
+// With "hasleader: true", a stream ends with "etcdserver: no leader" when one of its mirrors has had
+// neither a watch nor a sign of a quorum for three seconds, except early in an outage.
 #pragma once
 
 #include <cstdint>
@@ -79,6 +75,7 @@ class WatchService final : private mirror::Reader::Listener {
   struct Group {
     std::unique_ptr<mirror::WatchGroup> group;
     uint64_t ticks;  // seen, of its mirror
+    uint64_t quorum_ms = 0;  // when the cluster was last seen serving an unverified mirror
   };
   std::vector<Group> groups_;
   std::unordered_map<const mirror::Mirror*, mirror::WatchGroup*> group_by_mirror_;

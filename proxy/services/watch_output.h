@@ -52,7 +52,7 @@ class WatchOutput {
   bool began_ = false;
   bool relaying_ = false;  // a member's response is incomplete
   std::unique_ptr<mirror::LargeResponse> large_;
-  // At most one for each watcher and one for a request, since no request is read meanwhile.
+  // At most one for each watcher and each unanswered request; no request is read meanwhile.
   std::vector<std::string> deferred_;
   env::Timer free_timer_;
 };

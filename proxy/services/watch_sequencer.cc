@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/check.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::services {
@@ -25,8 +26,14 @@ int64_t WatchSequencer::Slot::last_seen() const {
 }
 
 bool WatchSequencer::ready() const {
-  if (!open_ || probe_.waiting() || target() != 0 || members_.asked()) return false;
-  return can_send() && members_.can_send();
+  const bool room =
+      queue_.size() + unprobed_ < kMaxQueued && queue_memory_.bytes() < kMaxQueuedBytes;
+  return open_ && room && can_send() && members_.can_send();
+}
+
+bool WatchSequencer::is_fed_by(const mirror::Mirror& mirror) const {
+  return std::ranges::any_of(slots_,
+                             [&](const auto& each) { return each.second.mirror == &mirror; });
 }
 
 mirror::Mirror* WatchSequencer::mirror_of(int64_t id) const {
@@ -68,19 +75,59 @@ void WatchSequencer::resume() {
 
 // ---- Creation and cancellation
 
-int64_t WatchSequencer::id_for(const WatchCreate& request) {
-  if (request.watch_id != 0) return request.watch_id;
-  while (has(next_id_)) ++next_id_;
-  return next_id_;
+void WatchSequencer::forward(const WatchCreate& request) {
+  const size_t bytes = watcher_bytes(request) + request.bytes.size();
+  queue_.push_back({.kind = Queued::Kind::kForwarded, .bytes = bytes});
+  queue_memory_.set(queue_memory_.bytes() + bytes);
+  members_.create(request);
 }
 
-// A refused request uses up no ID.
-WatchSequencer::Slot& WatchSequencer::new_slot(const WatchCreate& request, int64_t id) {
-  if (request.watch_id == 0) ++next_id_;
+void WatchSequencer::submit(const Queued& request) {
+  queue_.empty() ? run(request, /*was_queued=*/false) : queue_.push_back(request);
+}
+
+void WatchSequencer::run(const Queued& request, bool was_queued) {
+  if (request.kind == Queued::Kind::kCancel) return remove(request.id, was_queued);
+  if (request.kind == Queued::Kind::kProgress) return begin_progress();
+  CHECK(request.kind == Queued::Kind::kRefusal);
+  send(etcd::encode_control({}, {.revision = host_.floor(),
+                                 .created = true,
+                                 .canceled = true,
+                                 .reason = etcd::kNoMemoryForWatcher}));
+}
+
+void WatchSequencer::on_member_answered(std::optional<int64_t> id) {
+  CHECK(!queue_.empty() && queue_.front().kind == Queued::Kind::kForwarded);
+  queue_memory_.set(queue_memory_.bytes() - queue_.front().bytes);
+  queue_.pop_front();
+  if (id) move_to_mirror(*id, slots_.at(*id));
+  while (!queue_.empty() && queue_.front().kind != Queued::Kind::kForwarded) {
+    const Queued request = queue_.front();
+    queue_.pop_front();
+    run(request, /*was_queued=*/true);
+  }
+  host_.on_ready();
+}
+
+// IDs are assigned only now, because a refused request uses up none.
+std::optional<int64_t> WatchSequencer::new_slot(const WatchCreate& request,
+                                                const etcd::ResponseHeader& header) {
+  int64_t id = request.watch_id;
+  if (id == 0) {
+    while (has(next_id_)) ++next_id_;
+    id = next_id_++;
+  } else if (has(id)) {
+    send(etcd::encode_control(header,
+                              {.revision = header.revision,
+                               .created = true,
+                               .canceled = true,
+                               .reason = "mvcc: duplicate watch ID provided on the WatchStream"}));
+    return std::nullopt;
+  }
   Slot& slot = slots_[id];
   slot.request = request;
   slot.memory.set(watcher_bytes(request));
-  return slot;
+  return id;
 }
 
 void WatchSequencer::note_created(Slot& slot, int64_t revision) {
@@ -89,17 +136,26 @@ void WatchSequencer::note_created(Slot& slot, int64_t revision) {
   if (slot.request.start > revision) drop_requests();
 }
 
-void WatchSequencer::add(mirror::WatchGroup& group, const WatchCreate& request, int64_t id,
+void WatchSequencer::add(mirror::WatchGroup& group, const WatchCreate& request, int64_t revision,
                          bool confirmed) {
-  Slot& slot = new_slot(request, id);
+  CHECK(idle());
+  const int64_t reached = group.mirror().store.revision();
+  const std::optional<int64_t> id =
+      new_slot(request, group.mirror().header(std::max(revision, reached)));
+  if (!id) return;
+  Slot& slot = slots_.at(*id);
   if (!confirmed) {
     mirror::WatchOwner& stream = *this;
     slot.provisional = std::make_unique<ProvisionalWatch>(stream, provisional_timer_);
   }
-  const int64_t revision = attach(group, slot, id, request.start);
+  if (request.start == 0 && revision > reached) {
+    attach(group, slot, *id, revision + 1);
+  } else {
+    revision = std::max(revision, attach(group, slot, *id, request.start));
+  }
   note_created(slot, revision);
   send(etcd::encode_control(slot.mirror->header(),
-                            {.watch_id = id, .revision = revision, .created = true}));
+                            {.watch_id = *id, .revision = revision, .created = true}));
 }
 
 // Returns the mirror's revision.
@@ -120,14 +176,11 @@ int64_t WatchSequencer::attach(mirror::WatchGroup& group, Slot& slot, int64_t id
   return group.add(watcher);
 }
 
-bool WatchSequencer::on_member_created(const WatchCreate& request, int64_t id, int64_t revision) {
-  if (has(id)) {
-    // The member has accepted a negative start, and would check the ID next.
-    refuse_duplicate(request, id);
-    return false;
-  }
-  note_created(new_slot(request, id), revision);
-  return true;
+std::optional<int64_t> WatchSequencer::on_member_created(const WatchCreate& request,
+                                                         int64_t revision) {
+  const std::optional<int64_t> id = new_slot(request, members_.header());
+  if (id) note_created(slots_.at(*id), revision);
+  return id;
 }
 
 void WatchSequencer::on_member_accepted(const WatchCreate& request) {
@@ -136,32 +189,19 @@ void WatchSequencer::on_member_accepted(const WatchCreate& request) {
                                    call_.metadata(), reader_.executor().now_ms());
 }
 
-void WatchSequencer::refuse(std::string_view reason) {
-  send(etcd::encode_control(
-      {}, {.revision = host_.floor(), .created = true, .canceled = true, .reason = reason}));
-}
-
-void WatchSequencer::refuse_duplicate(const WatchCreate& request, int64_t id) {
-  const mirror::Mirror* const mirror = mirror_of(id);
-  if (mirror == nullptr) return members_.create_again(request, id);
-  send(etcd::encode_control(mirror->header(),
-                            {.revision = std::max(mirror->store.revision(), host_.floor()),
-                             .created = true,
-                             .canceled = true,
-                             .reason = "mvcc: duplicate watch ID provided on the WatchStream"}));
-}
-
-void WatchSequencer::cancel(int64_t id) {
+void WatchSequencer::remove(int64_t id, bool was_queued) {
   const auto found = slots_.find(id);
   if (found == slots_.end()) return;
   const Slot& slot = found->second;
-  if (slot.watcher == nullptr) return members_.cancel(id);
+  // The member's answer would follow those to later creations, which may use the ID again.
+  if (slot.watcher == nullptr) return was_queued ? members_.cancel_now(id) : members_.cancel(id);
   const mirror::Mirror& mirror = *slot.mirror;
   slot.watcher->group->remove(*slot.watcher);
   --mirrored_;
   slots_.erase(found);
-  send(etcd::encode_control(
-      mirror.header(), {.watch_id = id, .revision = mirror.store.revision(), .canceled = true}));
+  const int64_t revision = std::max(mirror.store.revision(), host_.floor());
+  send(etcd::encode_control(mirror.header(),
+                            {.watch_id = id, .revision = revision, .canceled = true}));
 }
 
 // ---- Moves between a mirror and the member
@@ -229,7 +269,7 @@ void WatchSequencer::refresh() {
 void WatchSequencer::prepare_stop() {
   if (slots_.empty()) return stop();
   stopping_ = true;
-  request_progress();
+  begin_progress();
 }
 
 void WatchSequencer::stop() {
@@ -256,6 +296,8 @@ void WatchSequencer::close() {
     if (slot.watcher && slot.watcher->group != nullptr) slot.watcher->group->remove(*slot.watcher);
   }
   slots_.clear();
+  queue_.clear();
+  queue_memory_.set(0);
   mirrored_ = 0;
   members_.close();
   host_.on_closed();

@@ -13,13 +13,18 @@
 // Held events stay at their source. As in etcd, a request is ignored while a watcher starts in the
 // future. One notification may answer several requests.
 //
+// Requests take effect in order, but none waits for a round trip of an earlier one: creations are
+// forwarded at once, and whatever follows a creation is queued until the member has answered it.
+//
 // Thread: the call's.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -42,6 +47,9 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   static constexpr uint64_t kRequestMs = 5000;
   static constexpr uint64_t kRetryMs = 100;
   static constexpr size_t kMaxRequests = 64;
+  // No request is read while this many are unanswered, or the queued ones take this much memory.
+  static constexpr size_t kMaxQueued = 4096;
+  static constexpr size_t kMaxQueuedBytes = size_t{4} << 20;
 
   // The reader of the client's requests.
   class Host {
@@ -65,24 +73,28 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
 
   static size_t watcher_bytes(const WatchCreate& request);
 
-  // --- The client's requests, one at a time. Each is answered from here.
+  // --- The client's requests. Each is answered from here.
+  // Whether there is room for another request.
   bool ready() const;
-  // The ID that the client has chosen, or else the next free one.
-  int64_t id_for(const WatchCreate& request);
-  void forward(const WatchCreate& request, int64_t id) { members_.create(request, id); }
+  // Whether all creations and cancellations have been answered.
+  bool idle() const { return queue_.empty() && !members_.cancelling(); }
+  // Whether the mirrors are working on a notification, which a creation or cancellation should not
+  // overtake.
+  bool notifying() const { return probe_.waiting() || target() != 0; }
+  void forward(const WatchCreate& request);
+  // Requires idle(). The watcher is created at `revision`, or at the mirror's if that is higher.
   // Unless `confirmed`, see provisional_watch.h.
-  void add(mirror::WatchGroup& group, const WatchCreate& request, int64_t id, bool confirmed);
-  void refuse(std::string_view reason);
-  // Requires has(id).
-  void refuse_duplicate(const WatchCreate& request, int64_t id);
-  void cancel(int64_t id);
-  void request_progress();
+  void add(mirror::WatchGroup& group, const WatchCreate& request, int64_t revision, bool confirmed);
+  void refuse_for_memory() { submit({.kind = Queued::Kind::kRefusal}); }
+  void cancel(int64_t id) { submit({.kind = Queued::Kind::kCancel, .id = id}); }
+  void request_progress() { submit({.kind = Queued::Kind::kProgress}); }
 
   bool open() const { return open_; }
   bool has(int64_t id) const { return slots_.contains(id); }
   bool has_mirrored() const { return mirrored_ > 0; }
   // Null unless a mirror feeds this watcher.
   mirror::Mirror* mirror_of(int64_t id) const;
+  bool is_fed_by(const mirror::Mirror& mirror) const;
   void describe(debug::Part& part) const;
 
   // Call it from ServerHandler::on_can_send().
@@ -112,6 +124,13 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   struct Request {
     int64_t minimum;  // from the probe; 0 if all watchers were forwarded
     uint64_t deadline_ms;
+    size_t count;  // of the client's requests that have shared the probe
+  };
+  struct Queued {
+    enum class Kind : uint8_t { kForwarded, kRefusal, kCancel, kProgress };
+    Kind kind;
+    int64_t id = 0;
+    size_t bytes = 0;
   };
   class Wait final : public mirror::Reader::Waiter {
    public:
@@ -136,7 +155,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
 
   // MemberWatches::Owner
   bool member_paused() const override { return target() != 0; }
-  bool on_member_created(const WatchCreate& request, int64_t id, int64_t revision) override;
+  std::optional<int64_t> on_member_created(const WatchCreate& request, int64_t revision) override;
+  void on_member_answered(std::optional<int64_t> id) override;
   void on_member_accepted(const WatchCreate& request) override;
   void on_member_ended(int64_t id) override { slots_.erase(id); }
   void on_member_sent(int64_t id, int64_t revision) override;
@@ -146,7 +166,11 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
 
   // Watchers: watch_sequencer.cc
   bool has_forwarded() const { return slots_.size() > mirrored_; }
-  Slot& new_slot(const WatchCreate& request, int64_t id);
+  void submit(const Queued& request);
+  void run(const Queued& request, bool was_queued);
+  void remove(int64_t id, bool was_queued);
+  // Returns the new slot's ID. If the requested one is taken, refuses the request with `header`.
+  std::optional<int64_t> new_slot(const WatchCreate& request, const etcd::ResponseHeader& header);
   void note_created(Slot& slot, int64_t revision);
   int64_t attach(mirror::WatchGroup& group, Slot& slot, int64_t id, int64_t start);
   void move_to_mirror(int64_t id, Slot& slot);
@@ -157,8 +181,10 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   int64_t target() const { return ceiling_ == kNoCeiling ? 0 : ceiling_; }
   mirror::Mirror* any_mirror() const;
   int64_t highest_seen() const;
+  void begin_progress();
+  void probe();
   void on_probed();
-  void enqueue(int64_t minimum);
+  void enqueue(int64_t minimum, size_t count = 1);
   void on_retry();
   void set_ceiling(int64_t ceiling);
   void advance();
@@ -178,6 +204,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   std::map<int64_t, Slot> slots_;
   int64_t next_id_ = 0;
   size_t mirrored_ = 0;
+  std::list<Queued> queue_;  // empty, or it begins with a forwarded creation
+  client_memory::StandingHold queue_memory_;
   WatchOutput output_;
   MemberWatches members_;
   env::Timer provisional_timer_{reader_.executor(), [this] { move_provisional_watchers(); }};
@@ -185,6 +213,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   std::vector<Request> requests_;  // for progress, oldest first
   int64_t ceiling_ = kNoCeiling;   // for the mirrors: kHeld in step 2, and R in step 3
   bool rejected_ = false;          // the member's last answer could not be used
+  size_t probing_ = 0;             // progress requests that wait for the probe in flight
+  size_t unprobed_ = 0;            // and those that wait for the next one
   Wait probe_{[this](const Status&) { on_probed(); }};
   Wait lagging_mirror_{[this](const Status& status) {
     if (status.ok()) advance();

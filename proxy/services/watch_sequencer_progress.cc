@@ -25,11 +25,16 @@ int64_t WatchSequencer::highest_seen() const {
 
 // ---- Step 1
 
-void WatchSequencer::request_progress() {
+void WatchSequencer::begin_progress() {
   // Releases differ in whether they answer on a stream without watchers.
   if (slots_.empty()) return members_.ask_progress();
   if (!has_mirrored()) return enqueue(0);
-  reader_.cancel(probe_);
+  ++unprobed_;
+  if (!probe_.waiting()) probe();
+}
+
+void WatchSequencer::probe() {
+  probing_ = std::exchange(unprobed_, 0);
   reader_.wait_current(*any_mirror(), probe_);
 }
 
@@ -41,16 +46,19 @@ void WatchSequencer::on_probed() {
     future = future || slot.request.start > revision;
   }
   if (revision != 0 && !future) {
-    enqueue(revision);
+    enqueue(revision, probing_);
   } else if (revision == 0 && has_forwarded()) {
-    enqueue(0);  // the probe has failed, or its mirror is gone
+    enqueue(0, probing_);  // the probe has failed, or its mirror is gone
+  }
+  if (open_ && unprobed_ > 0 && !probe_.waiting()) {
+    has_mirrored() ? probe() : enqueue(0, std::exchange(unprobed_, 0));
   }
   host_.on_ready();
 }
 
-void WatchSequencer::enqueue(int64_t minimum) {
+void WatchSequencer::enqueue(int64_t minimum, size_t count) {
   if (requests_.size() == kMaxRequests) requests_.pop_back();
-  requests_.push_back({minimum, reader_.executor().now_ms() + kRequestMs});
+  requests_.push_back({minimum, reader_.executor().now_ms() + kRequestMs, count});
   if (!retry_timer_.armed()) retry_timer_.arm(kRetryMs);
   if (has_forwarded()) members_.ask_progress();
   advance();
@@ -116,7 +124,7 @@ void WatchSequencer::advance() {
     if (requests_.back().minimum == 0) {
       // The request went to the member, which feeds no watcher any more.
       drop_requests();
-      return request_progress();
+      return begin_progress();
     }
     set_ceiling(std::max(requests_.back().minimum, highest_seen()));
   }
@@ -144,6 +152,7 @@ bool WatchSequencer::mirrors_delivered(int64_t revision) {
 }
 
 void WatchSequencer::notify(int64_t revision, std::string_view response) {
+  const size_t count = requests_.empty() ? 1 : requests_.front().count;
   if (!requests_.empty()) requests_.erase(requests_.begin());
   std::erase_if(requests_, [revision](const Request& request) {
     return request.minimum != 0 && request.minimum <= revision;
@@ -152,8 +161,8 @@ void WatchSequencer::notify(int64_t revision, std::string_view response) {
   set_ceiling(kNoCeiling);
   if (!stopping_) {
     for (auto& [id, slot] : slots_) slot.seen = revision;
-    send(response);
-  } else if (requests_.empty() && !probe_.waiting()) {
+    for (size_t i = 0; i < count; ++i) send(response);
+  } else if (requests_.empty() && !probe_.waiting() && unprobed_ == 0) {
     stop();
   }
 }

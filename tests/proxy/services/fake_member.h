@@ -56,6 +56,8 @@ class FakeMember {
         });
     server.add({"etcdserverpb.Watch", "Watch", rpc::MethodKind::kBidiStream},
                [this](rpc::ServerCall& call) { return std::make_unique<Stream>(call, *this); });
+    server.add({"etcdserverpb.Lease", "LeaseKeepAlive", rpc::MethodKind::kBidiStream},
+               [this](rpc::ServerCall& call) { return std::make_unique<Renewals>(call, *this); });
   }
 
   int64_t put(const std::string& key, const std::string& value) {
@@ -93,8 +95,43 @@ class FakeMember {
   int progress_requests = 0;
   int64_t last_watch_start = 0;
   int64_t pairs_sent = 0;
+  // As etcd's gRPC proxy: it numbers the watchers itself, and answers their creations out of order.
+  bool ignores_watch_ids = false;
+  uint64_t renewal_ms = 0;  // as an etcd follower, it renews one lease of a stream at a time
+  std::vector<int64_t> renewed;
 
  private:
+  class Renewals final : public rpc::ServerHandler {
+   public:
+    Renewals(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {}
+
+    void on_message(std::string_view bytes) override {
+      CHECK(rpc::parse_message(bytes, request_).ok());
+      timer_.arm(member_.renewal_ms);
+    }
+    void on_half_close() override {
+      half_closed_ = true;
+      if (!timer_.armed()) call_.finish(Status());
+    }
+    void on_cancel(const Status&) override { timer_.cancel(); }
+
+   private:
+    void answer() {
+      member_.renewed.push_back(request_.id());
+      etcdserverpb::LeaseKeepAliveResponse response;
+      response.set_id(request_.id());
+      response.set_ttl(10);
+      rpc::send_message(call_, response);
+      half_closed_ ? call_.finish(Status()) : call_.want_message();
+    }
+
+    rpc::ServerCall& call_;
+    FakeMember& member_;
+    etcdserverpb::LeaseKeepAliveRequest request_;
+    bool half_closed_ = false;
+    env::Timer timer_{call_.executor(), [this] { answer(); }};
+  };
+
   struct Watcher {
     std::string key;
     std::string end;
@@ -126,12 +163,15 @@ class FakeMember {
       if (request.has_create_request()) {
         const auto& create = request.create_request();
         answer.set_created(true);
-        const int64_t id = create.watch_id();
+        const bool chooses = create.watch_id() == 0 || member_.ignores_watch_ids;
+        int64_t id = chooses ? next_id_ : create.watch_id();
+        while (chooses && watchers.contains(id)) ++id;
         const Status allowed =
             member_.authorize(call_.metadata(), {create.key(), create.range_end()});
         if (!allowed.ok()) {
           answer.set_canceled(true);
           answer.set_cancel_reason(std::string(allowed.message()));
+          if (member_.ignores_watch_ids) answer.mutable_header()->Clear();
         } else if (watchers.contains(id)) {
           answer.set_canceled(true);
           answer.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
@@ -140,6 +180,7 @@ class FakeMember {
               create.start_revision() > 0 ? create.start_revision() : member_.revision + 1;
           watchers[id] = {create.key(), create.range_end(), from, create.start_revision()};
           forwarded_ = rpc::find(call_.metadata(), usage::kForwardedFor).has_value();
+          if (chooses) next_id_ = id + 1;
           member_.last_watch_start = from;
           answer.set_watch_id(id);
         }
@@ -178,6 +219,10 @@ class FakeMember {
    private:
     void send(const etcdserverpb::WatchResponse& response) {
       const uint64_t delay_ms = forwarded_ ? member_.watch_delay_ms : member_.feed_delay_ms;
+      if (member_.ignores_watch_ids && response.created()) {
+        delayed_.emplace_front(call_.executor().now_ms() + 1, response);
+        return send_due();
+      }
       delayed_.emplace_back(call_.executor().now_ms() + delay_ms, response);
       send_due();
     }
@@ -193,6 +238,7 @@ class FakeMember {
     rpc::ServerCall& call_;
     FakeMember& member_;
     bool forwarded_ = false;
+    int64_t next_id_ = 0;
     std::deque<std::pair<uint64_t, etcdserverpb::WatchResponse>> delayed_;
     env::Timer delay_timer_{call_.executor(), [this] { send_due(); }};
   };

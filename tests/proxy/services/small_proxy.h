@@ -59,6 +59,7 @@ struct SmallProxy {
     options.connection_for = [](const std::string&) {
       rpc::SubchannelOptions connection;
       connection.backoff.first_ms = 200;  // as the proxy's
+      connection.backoff.max_ms = 1000;
       return connection;
     };
     return options;

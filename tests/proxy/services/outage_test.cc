@@ -1,0 +1,162 @@
+// What clients see while no member is reachable.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "tests/proxy/services/distant_member.h"
+
+namespace gatehouse::services {
+namespace {
+
+struct DuringAnOutage : testing::DistantMember {
+  Recorder& put(rpc::CallTarget& target, const rpc::CallOptions& options = {}, size_t bytes = 1) {
+    etcdserverpb::PutRequest request;
+    request.set_key("k");
+    request.set_value(std::string(bytes, 'v'));
+    return unary(target, "/etcdserverpb.KV/Put", request.SerializeAsString(), options);
+  }
+  void stop_member() {
+    rig.hosts.at(testing::kMember)->stop_listening();
+    rig.network.reset_all(testing::kMember);
+    rig.sim.advance(500);
+  }
+  void start_member() {
+    rig.hosts.at(testing::kMember)->listen();
+    rig.sim.advance(10'000);
+  }
+
+  // `interrupt` and `restore` are five seconds apart.
+  void expect_unnoticed(const std::function<void()>& interrupt,
+                        const std::function<void()>& restore) {
+    const Recorder& forwarded = stream(*proxied, client::kWatch.path, {watch("w")}, leader);
+    const Recorder& mirrored = stream(*proxied, client::kWatch.path, {watch("/m/w")}, leader);
+    const Recorder& lease = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, leader);
+    rig.sim.advance(1000);
+    interrupt();
+    const int64_t before = member.revision;
+    lease.call->send(renewal(1));
+    const Recorder& late = stream(*proxied, client::kWatch.path, {watch("w")}, leader);
+    std::vector<const Recorder*> requests;
+    for (int i = 0; i < 100; ++i) {
+      requests.insert(requests.end(), {&put(*proxied), &get("k"), &get("/m/k")});
+      rig.sim.advance(50);
+    }
+    restore();
+    for (const Recorder* each : requests)
+      ASSERT_EQ(each->code(), StatusCode::kOk) << each->status();
+    EXPECT_EQ(member.revision, before + 100);
+    member.put("w", "v");
+    member.put("/m/w", "v");
+    rig.sim.advance(1000);
+    for (const Recorder* each : {&forwarded, &mirrored, &lease, &late}) {
+      EXPECT_FALSE(each->finished()) << each->status();
+      EXPECT_EQ(each->messages.size(), 2U);
+    }
+    calls.clear();
+  }
+
+  const rpc::CallOptions leader{.metadata = {{"hasleader", "true"}}};
+};
+
+TEST_F(DuringAnOutage, NobodyNoticesRestarts) {
+  for (int i = 0; i < 2; ++i) expect_unnoticed([&] { stop_member(); }, [&] { start_member(); });
+}
+
+TEST_F(DuringAnOutage, NobodyNoticesASilentNetwork) {
+  expect_unnoticed([&] { rig.network.partition("client", testing::kMember); },
+                   [&] {
+                     rig.network.heal("client", testing::kMember);
+                     rig.sim.advance(10'000);
+                   });
+}
+
+TEST_F(DuringAnOutage, AWriteLeavesASilentConnectionInTheEnd) {
+  rig.network.partition("client", testing::kMember);
+  const Recorder& write = put(*proxied);
+  const Recorder& rest = put(proxy->target);
+  rig.sim.advance(5000);
+  EXPECT_EQ(rest.code(), StatusCode::kUnavailable);
+  EXPECT_FALSE(write.finished());
+  rig.sim.advance(13'000);
+  EXPECT_EQ(write.code(), StatusCode::kUnavailable);
+}
+
+TEST_F(DuringAnOutage, TheWaitCountsFromItsStart) {
+  const Recorder& forwarded = stream(*proxied, client::kWatch.path, {watch("w")}, leader);
+  const Recorder& mirrored = stream(*proxied, client::kWatch.path, {watch("/m/w")}, leader);
+  rig.sim.advance(1000);
+  stop_member();
+  rig.sim.advance(13'000);
+  put(*proxied);
+  stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)});
+  rig.sim.advance(1000);
+  for (const Recorder& call : calls) EXPECT_FALSE(call.finished());
+  rig.sim.advance(1500);
+  put(*proxied);
+  stream(*proxied, client::kWatch.path, {watch("w")});
+  rig.sim.advance(10);
+  for (const Recorder& call : calls) EXPECT_EQ(call.code(), StatusCode::kUnavailable);
+  EXPECT_EQ(forwarded.status(), "Unavailable: etcdserver: no leader");
+  EXPECT_EQ(mirrored.status(), forwarded.status());
+}
+
+TEST_F(DuringAnOutage, RestAndCachedReadsDoNotWait) {
+  stop_member();
+  get("k");  // the same read by REST must not share this one's wait
+  rig.sim.advance(10);
+  EXPECT_NE(proxy->read("k", "", /*serializable=*/false).status.message().find("refused"),
+            std::string::npos);
+  const Recorder& write = put(proxy->target);
+  const Recorder& lease = unary(proxy->target, client::kLeaseKeepAlive.path, renewal(1));
+  const Recorder& cached = get("/m/k", /*serializable=*/true);
+  rig.sim.advance(10);
+  EXPECT_EQ(write.code(), StatusCode::kUnavailable);
+  EXPECT_EQ(lease.code(), StatusCode::kUnavailable);
+  EXPECT_EQ(cached.code(), StatusCode::kOk);
+}
+
+TEST_F(DuringAnOutage, NothingIsSentAfterItsCallerHasLeft) {
+  stop_member();
+  put(*proxied, {.deadline_ms = rig.sim.now_ms() + 1000});
+  Recorder& write = put(*proxied);
+  Recorder& lease = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)});
+  rig.sim.advance(2000);
+  EXPECT_EQ(proxy->upstream.calls_held(), 2U);
+  write.call.reset();
+  lease.call.reset();
+  start_member();
+  EXPECT_EQ(member.revision, 1);
+  EXPECT_TRUE(member.renewed.empty());
+}
+
+TEST_F(DuringAnOutage, AWriteInFlightIsNotSentAgain) {
+  const Recorder& write = put(*proxied);
+  rig.sim.advance(10);
+  stop_member();
+  start_member();
+  EXPECT_EQ(write.code(), StatusCode::kUnavailable);
+  EXPECT_LE(member.revision, 2);
+}
+
+TEST_F(DuringAnOutage, WaitingCallsAreBounded) {
+  constexpr size_t kRoom = size_t{100} * 1024;
+  client_memory::configure({.budget_bytes = 2 * kRoom});
+  for (const size_t bytes : {size_t{1}, kRoom / 4}) {
+    stop_member();
+    for (int i = 0; i < 100; ++i) {
+      put(*proxied, {}, bytes);
+      rig.sim.advance(1);
+    }
+    const size_t held = proxy->upstream.calls_held();
+    EXPECT_GT(held, 0U);
+    EXPECT_LE(held, kRoom / (bytes + 2048));
+    EXPECT_EQ(calls.back().code(), StatusCode::kUnavailable);
+    const int64_t before = member.revision;
+    start_member();
+    EXPECT_EQ(member.revision - before, static_cast<int64_t>(held));
+  }
+  client_memory::configure({});
+}
+
+}  // namespace
+}  // namespace gatehouse::services
