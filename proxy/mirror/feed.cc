@@ -102,6 +102,7 @@ void Feed::on_status(std::string_view response) {
     if (fields.number() != etcd::fields::StatusResponse::kVersion) continue;
     mirror_.set_version(version_number(fields.bytes()));
   }
+  judge_progress();
   const etcd::History history = etcd::history_of_status(response).value_or(etcd::History());
   if (has_leader && !whole_) mirror_.set_history_id(history.id);
   if (!copy_) return;
@@ -428,6 +429,8 @@ void Feed::take_response(const FeedResponse& response) {
   if (response.canceled) return on_canceled(response.reason);
   if (response.created) {
     watch_created_ = true;
+    watch_member_ = header.member_id;
+    judge_progress();
     mirror_.set_cut_off(0);
     if (mirror_.wanted() > mirror_.store.revision()) ask_progress();
     if (response.events == 0) return;
@@ -471,9 +474,19 @@ void Feed::publish(const FeedResponse& response) {
   mirror_.tell();
 }
 
+// During an upgrade, ask_version() may have reached a newer member. Those that refuse their status
+// to the proxy are all recent enough.
+bool Feed::judge_progress() {
+  if (!watch_call_ || !watch_created_) return false;
+  if (const std::optional<upstream::MemberStatus> status = upstream_.status_of(watch_member_)) {
+    mirror_.set_version(version_number(status->version));
+  }
+  return mirror_.progress_trusted();
+}
+
 void Feed::ask_progress() {
-  if (!watch_call_ || !watch_created_ || progress_timer_.armed()) return;
-  if (mirror_.wanted() <= mirror_.store.revision() || !mirror_.progress_trusted()) return;
+  if (progress_timer_.armed() || mirror_.wanted() <= mirror_.store.revision()) return;
+  if (!judge_progress()) return;
   watch_call_->request_progress();
   progress_timer_.arm(kProgressMs);
 }

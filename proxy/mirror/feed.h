@@ -134,6 +134,8 @@ class Feed final : private rpc::ClientHandler,
   void note_question();
   void on_checked(bool named, const rpc::CallResult& result, std::string_view response);
   void on_check_failed(bool named, const Status& why);
+  // Whether the member that feeds the watch reports progress reliably. Updates the version.
+  bool judge_progress();
   void ask_progress();
   // `bytes` is what there is, or is to be.
   bool too_large(size_t bytes);
@@ -174,6 +176,7 @@ class Feed final : private rpc::ClientHandler,
   std::unique_ptr<FeedWatch> watch_call_;
   Caller watch_caller_;
   bool watch_created_ = false;
+  uint64_t watch_member_ = 0;            // who has created it
   std::optional<EventApplier> applier_;  // of an incomplete response
   std::optional<Part> held_;             // the start of a response that waits for the next check
   env::Timer progress_timer_;

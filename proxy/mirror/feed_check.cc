@@ -63,7 +63,7 @@ bool Feed::can_skip_check() {
 // Keeps the revision current, so that idle watchers do not resume at one that has been compacted.
 void Feed::check_without_credentials() {
   check_timer_.arm(kCheckMs - executor_.now_ms() % kCheckMs);  // in step with the other feeds
-  if (!watch_call_ || !watch_created_ || !mirror_.progress_trusted()) return;
+  if (!judge_progress()) return;
   const std::optional<upstream::MemberStatus> status = upstream_.status_of(mirror_.member_id());
   if (!status || status->revision > mirror_.store.revision()) watch_call_->request_progress();
 }

@@ -152,7 +152,7 @@ class Mirror {
   // All was committed up to `revision` when a member was asked at asked_ms.
   void confirm(int64_t revision, uint64_t asked_ms);
 
-  // Of the member that was asked last, as version_number() has it.
+  // The version_number() of the member that feeds it, or else of the one that was asked last.
   int64_t version() const { return version_.load(std::memory_order_relaxed); }
   // Members before 3.7 answer keys_only with leases.
   bool keys_only_with_lease() const { return version() != 0 && version() < 3'007'000; }

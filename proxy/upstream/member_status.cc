@@ -17,6 +17,7 @@ std::optional<MemberStatus> read_member_status(std::string_view response) {
   status.term = message.raftterm();
   status.applied_index = message.raftappliedindex();
   status.revision = message.header().revision();
+  status.version = message.version();
   status.reliable_progress = etcd::has_reliable_progress(message.version());
   status.learner = message.islearner();
   for (std::string line : message.errors()) {

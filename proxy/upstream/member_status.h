@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace gatehouse::upstream {
@@ -19,6 +20,7 @@ struct MemberStatus {
   uint64_t term = 0;
   uint64_t applied_index = 0;
   int64_t revision = 0;
+  std::string version;
   bool reliable_progress = false;  // see etcd/watch_progress.h
   bool learner = false;
   bool disk_stalled = false;  // only Gatehouse members report this

@@ -81,6 +81,7 @@ class FakeMember {
 
   int64_t revision = 1;
   uint64_t cluster_id = 77;
+  uint64_t member_id = 1;
   std::string version = "3.7.1";
   bool denies = false;
   std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
@@ -245,7 +246,7 @@ class FakeMember {
 
   void set_header(etcdserverpb::ResponseHeader* header) const {
     header->set_cluster_id(cluster_id);
-    header->set_member_id(1);
+    header->set_member_id(member_id);
     header->set_revision(revision);
     header->set_raft_term(2);
   }

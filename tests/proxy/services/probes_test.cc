@@ -34,6 +34,7 @@ struct Probes : ::testing::Test {
   }
 
   testing::FakeMember member;
+  testing::FakeMember second;
   rpc::testing::Rig rig;
   std::unique_ptr<testing::SmallProxy> proxy;
   std::vector<std::unique_ptr<rpc::ClientCall>> calls;
@@ -66,6 +67,24 @@ TEST_F(Probes, ManyThatComeBackTurnByTurnShareOne) {
   rig.sim.run_until_idle();
   EXPECT_EQ(member.revisions_asked, 1);
   EXPECT_EQ(values, std::vector<std::string>(14, "new"));
+}
+
+TEST_F(Probes, AnOldMemberThatTakesOverTheFeedIsNotAskedForProgress) {
+  second.member_id = 2;
+  second.version = "3.4.23";
+  second.put("/k", "old");
+  second.add_to(rig.host("m2:1").server);
+  proxy->upstream.set_endpoints({testing::kMember, "m2:1"});
+  rig.sim.advance(3000);
+  rig.hosts.at(testing::kMember)->stop_listening();
+  rig.network.reset_all(testing::kMember);
+  second.put("elsewhere", "v");
+  rig.sim.advance(3000);
+  ASSERT_EQ(second.watchers(), 1U);
+  ask(1);
+  rig.sim.advance(10);
+  EXPECT_EQ(values, std::vector<std::string>{"old"});
+  EXPECT_EQ(second.progress_requests, 0);
 }
 
 }  // namespace
