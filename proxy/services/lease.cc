@@ -144,12 +144,14 @@ class KeepAlives::Call final : public rpc::ServerHandler {
     if (half_closed_ && stream.unanswered.empty()) return proceed();
     const Status& status = result.status;
     const bool resumed = std::exchange(stream.resumed, true);
+    const bool cut_short =
+        status.ok() || (stream.half_closed && status.code() == StatusCode::kUnknown);
     if (etcd::is_token_error(status.message())) {
       // A new stream gets a new token only if the proxy signs it.
       if (!service_.upstream_.signs(client_.metadata())) {
         return finish(resumed ? must_reopen() : status, result.trailing);
       }
-    } else if (!status.ok() && !etcd::is_stream_loss(status)) {
+    } else if (!cut_short && !etcd::is_stream_loss(status)) {
       return finish(status, result.trailing);
     }
     // A client that requires a leader learns that there is none even while it renews nothing.

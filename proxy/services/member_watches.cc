@@ -75,11 +75,14 @@ void MemberWatches::detach() {
   accepted_.clear();
   std::erase_if(creations_,
                 [](const Creation& each) { return each.purpose != Creation::Purpose::kNew; });
-  for (auto it = watchers_.begin(); it != watchers_.end();) {
-    Watched& watched = (it++)->second;
-    watched.attachment.accepted = false;
-    if (watched.cancelling) cancel_now(watched.id);
-  }
+  for (auto& [id, watched] : watchers_) watched.attachment.accepted = false;
+  answer_cancellation();
+}
+
+void MemberWatches::answer_cancellation() {
+  if (!cancelling_) return;
+  cancel_now(*std::exchange(cancelling_, std::nullopt));
+  owner_.on_member_answered(std::nullopt);
 }
 
 void MemberWatches::resume(Watched& watched) {
@@ -103,7 +106,7 @@ void MemberWatches::send_creation(Creation& creation) {
 
 void MemberWatches::close() {
   resumption_.cancel();
-  cancelling_ = 0;
+  cancelling_.reset();
   metrics_.member_watchers.sub(static_cast<int64_t>(watchers_.size()));
   watchers_.clear();
   creations_.clear();
@@ -132,7 +135,6 @@ MemberWatches::Watched* MemberWatches::find_accepted(int64_t member_id) {
 void MemberWatches::remove(int64_t id) {
   const Watched& watched = watchers_.at(id);
   if (watched.attachment.accepted) accepted_.erase(watched.attachment.member_id);
-  if (watched.cancelling) --cancelling_;
   watchers_.erase(id);
   metrics_.member_watchers.sub();
 }
@@ -149,11 +151,9 @@ void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t ne
 }
 
 void MemberWatches::cancel(int64_t id) {
-  Watched& watched = watchers_.at(id);
-  if (!watched.attachment.accepted) return cancel_now(id);
-  if (std::exchange(watched.cancelling, true)) return;
-  ++cancelling_;
-  call_->send(encode_cancel(watched.attachment.member_id));
+  CHECK(accepted(id) && !cancelling_);
+  cancelling_ = id;
+  call_->send(encode_cancel(member_id(id)));
 }
 
 void MemberWatches::cancel_now(int64_t id) {
@@ -168,7 +168,7 @@ void MemberWatches::cancel_now(int64_t id) {
 
 bool MemberWatches::movable(int64_t id) const {
   const Watched& watched = watchers_.at(id);
-  return watched.attachment.accepted && watched.attachment.live && !watched.cancelling &&
+  return watched.attachment.accepted && watched.attachment.live && cancelling_ != id &&
          !watched.partial;
 }
 
@@ -220,7 +220,7 @@ void MemberWatches::on_replacement(const Creation& creation, const WatchResponse
   if (head.canceled) return;
   Watched* const old = find_accepted(creation.replaces);
   const int64_t next = creation.watched.next;
-  if (old == nullptr || old->cancelling || old->next != next || head.revision + 1 != next) {
+  if (old == nullptr || cancelling_ == old->id || old->next != next || head.revision + 1 != next) {
     return call_->send(encode_cancel(head.watch_id));
   }
   accepted_.erase(creation.replaces);
@@ -337,6 +337,9 @@ void MemberWatches::end(int64_t id, std::string_view response) {
   owner_.on_member_ended(id);
   // Otherwise the stream is ending in the middle of another response.
   if (!relayed_ && !output_.sending_large()) output_.relay(response);
+  if (cancelling_ != id) return;
+  cancelling_.reset();
+  owner_.on_member_answered(std::nullopt);
 }
 
 void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_response) {
@@ -446,6 +449,8 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
 }
 
 void MemberWatches::on_created(const WatchResponseHead& head, std::string_view response) {
+  // A server that no longer knew the watcher has skipped the earlier request.
+  if (creations_.front().purpose == Creation::Purpose::kNew) answer_cancellation();
   const int64_t requested_id = creations_.front().watched.attachment.member_id;
   // A refusal has no ID, but that of etcd's gRPC proxy has no revision either.
   const bool foreign = head.canceled ? head.revision == 0 : head.watch_id != requested_id;

@@ -46,7 +46,8 @@ class MemberWatches final : private rpc::ClientHandler {
     // if the owner has refused it. Called before the response is sent.
     virtual std::optional<int64_t> on_member_created(const WatchCreate& request,
                                                      int64_t revision) = 0;
-    // That request has been answered. `id` is empty if it was refused. May call any method.
+    // A request of create() or cancel() has been answered. `id` is the watcher that it has created,
+    // if any. May call any method.
     virtual void on_member_answered(std::optional<int64_t> id) = 0;
     // A member has authorized a new or resumed watcher.
     virtual void on_member_accepted(const WatchCreate& request) = 0;
@@ -72,8 +73,9 @@ class MemberWatches final : private rpc::ClientHandler {
                 UpstreamLimits limits);
   ~MemberWatches() { close(); }
 
-  // The client's requests. Creations are answered in order.
+  // The client's requests. They are answered in order.
   void create(const WatchCreate& request);
+  // Requires accepted(), and that no request is unanswered.
   void cancel(int64_t id);
   // The same without waiting for the member. Events that are still on their way are dropped.
   void cancel_now(int64_t id);
@@ -83,10 +85,9 @@ class MemberWatches final : private rpc::ClientHandler {
   // Requests progress for the proxy's own use if the member has moved on, so that idle watchers do
   // not resume at a revision that has been compacted.
   void refresh_positions();
-  // A request of cancel() has no answer yet.
-  bool cancelling() const { return cancelling_ > 0; }
   bool can_send() const { return !call_ || call_->can_send(); }
 
+  bool accepted(int64_t id) const { return watchers_.at(id).attachment.accepted; }
   int64_t member_id(int64_t id) const { return watchers_.at(id).attachment.member_id; }
   // The watcher has been sent all events up to this revision.
   int64_t position(int64_t id) const { return watchers_.at(id).next - 1; }
@@ -129,7 +130,6 @@ class MemberWatches final : private rpc::ClientHandler {
     uint64_t history_id = 0;  // of that position; 0: unknown
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
-    bool cancelling = false;
     Attachment attachment{};
   };
   struct Creation {
@@ -152,8 +152,9 @@ class MemberWatches final : private rpc::ClientHandler {
 
   // Opens a stream unless there is one, and repeats on it what the previous one had.
   void open();
-  // Forgets the stream, and answers the cancellations that it owed.
+  // Forgets the stream, and answers a cancellation that it owed.
   void detach();
+  void answer_cancellation();
   void resume(Watched& watched);
   // Returns the member ID that it requests.
   int64_t queue_creation(Creation creation);
@@ -205,7 +206,7 @@ class MemberWatches final : private rpc::ClientHandler {
   std::deque<Creation> creations_;        // not answered, in order
   bool one_at_a_time_ = false;            // only the first of them has been sent
   int64_t next_member_id_ = kFirstMemberId;
-  size_t cancelling_ = 0;
+  std::optional<int64_t> cancelling_;  // the client's ID
   etcd::History history_;  // as the current member has reported it
   etcd::ResponseHeader header_;
   std::optional<uint64_t> accepted_connection_;  // Upstream::last_connection() at the first watcher

@@ -193,8 +193,12 @@ void WatchSequencer::remove(int64_t id, bool was_queued) {
   const auto found = slots_.find(id);
   if (found == slots_.end()) return;
   const Slot& slot = found->second;
-  // The member's answer would follow those to later creations, which may use the ID again.
-  if (slot.watcher == nullptr) return was_queued ? members_.cancel_now(id) : members_.cancel(id);
+  if (slot.watcher == nullptr) {
+    // For a queued request, the member's answer would follow those to later creations.
+    if (was_queued || !members_.accepted(id)) return members_.cancel_now(id);
+    queue_.push_back({.kind = Queued::Kind::kForwarded});
+    return members_.cancel(id);
+  }
   const mirror::Mirror& mirror = *slot.mirror;
   slot.watcher->group->remove(*slot.watcher);
   --mirrored_;

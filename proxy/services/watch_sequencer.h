@@ -14,7 +14,7 @@
 // future. One notification may answer several requests.
 //
 // Requests take effect in order, but none waits for a round trip of an earlier one: creations are
-// forwarded at once, and whatever follows a creation is queued until the member has answered it.
+// forwarded at once, and other requests are queued until the member has answered those before them.
 //
 // Thread: the call's.
 #pragma once
@@ -77,7 +77,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   // Whether there is room for another request.
   bool ready() const;
   // Whether all creations and cancellations have been answered.
-  bool idle() const { return queue_.empty() && !members_.cancelling(); }
+  bool idle() const { return queue_.empty(); }
   // Whether the mirrors are working on a notification, which a creation or cancellation should not
   // overtake.
   bool notifying() const { return probe_.waiting() || target() != 0; }
@@ -204,7 +204,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   std::map<int64_t, Slot> slots_;
   int64_t next_id_ = 0;
   size_t mirrored_ = 0;
-  std::list<Queued> queue_;  // empty, or it begins with a forwarded creation
+  std::list<Queued> queue_;  // empty, or it begins with a forwarded request
   client_memory::StandingHold queue_memory_;
   WatchOutput output_;
   MemberWatches members_;

@@ -27,16 +27,16 @@ struct RoundTrips : testing::DistantMember {
     return ours;
   }
 
-  // The order of different watchers' events and cancellations is not defined.
+  // The order of different watchers' events is not defined.
   static std::vector<std::string> outcome(const Recorder& recorder) {
     std::vector<std::string> lines;
-    int creations = 0;
+    int answers = 0;
     for (const std::string& message : recorder.messages) {
       etcdserverpb::WatchResponse response;
       EXPECT_TRUE(response.ParseFromString(message));
       response.clear_header();
       lines.push_back(response.ShortDebugString());
-      if (response.created()) lines.back() += " #" + std::to_string(creations++);
+      if (response.events().empty()) lines.back() += " #" + std::to_string(answers++);
     }
     std::ranges::sort(lines);
     return lines;

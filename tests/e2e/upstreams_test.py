@@ -1,0 +1,73 @@
+#!/usr/bin/env tests/python
+"""The proxy in front of etcd's gRPC proxy, of a member with few streams, and of no member at all."""
+
+import re
+import subprocess
+
+from tests.e2e import support
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import OURS, EtcdCluster, wait_for
+from tests.lib.etcd_grpc import grpc, message
+from tests.lib.etcd_rest import post, request
+
+
+class Upstreams(support.Case):
+    def client(self, server):
+        client = etcd_grpc.Client(server.endpoint)
+        self.addCleanup(client.close)
+        return client
+
+    def behind_etcds_proxy(self):
+        members = self.enterContext(EtcdCluster(1, kind=OURS))
+        theirs = cluster.Proxy(members.endpoints, cluster.server_binary(cluster.ETCD_34), self.scratch())
+        self.keep(theirs)
+        theirs.start()
+        return self.proxy([theirs.endpoint])
+
+    def test_watchers_get_their_own_events_through_etcds_proxy(self):
+        client = self.client(self.behind_etcds_proxy())
+        watch = client.watch()
+        keys = {number: f"/{number}/key".encode() for number in range(20, 0, -1)}
+        for number, key in keys.items():
+            watch.stream.send(message(f1=message(f1=key, f7=number)))
+        self.assertEqual([watch.receive().watch_id for _ in keys], list(keys))
+        watch.cancel(7)
+        self.assertEqual(watch.receive().watch_id, 7)
+        client.put(keys.pop(7), "v")
+        for number, key in keys.items():
+            client.put(key, "v")
+            response = watch.receive()
+            self.assertEqual((response.watch_id, response.events[0][1].key), (number, key))
+
+    def test_a_rest_renewal_passes_etcds_proxy(self):
+        proxy = self.behind_etcds_proxy()
+        lease = self.client(proxy).grant(60)
+        self.assertEqual(post(proxy, "/v3/lease/keepalive", {"ID": str(lease)})["result"]["TTL"], "60")
+
+    def test_streams_beyond_the_members_limit_leave_room_for_calls(self):
+        members = self.enterContext(EtcdCluster(1, self.scratch(), ["--max-concurrent-streams=10"], kind=OURS))
+        client = self.client(self.proxy(members.endpoints))
+        watches = [client.watch() for _ in range(100)]
+        for number, watch in enumerate(watches):
+            self.assertTrue(watch.create(f"/{number}/key").created)
+            client.put(f"/{number}/key", "v")
+            self.assertEqual(len(watch.events(1)), 1)
+
+    def test_the_wait_for_a_member_can_be_turned_off(self):
+        members = self.enterContext(EtcdCluster(1, kind=OURS))
+        waiting, failing = (self.proxy(members.endpoints, f"--outage-wait={wait}") for wait in ("1m", "0"))
+        member = members.leader()
+        member.kill()
+        for proxy in (waiting, failing):
+            self.assert_logs(proxy, "cannot connect to a member")
+        with self.assertRaisesRegex(grpc.RpcError, "connection refused"):
+            self.client(failing).put("k", "v")
+        command = [cluster.GATEHOUSECTL, "--endpoints", waiting.endpoint, "--command-timeout=1m", "put", "k", "v"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as put:
+            wait_for(lambda: re.search(rb'"held_calls": ?1', request(waiting, "GET", "/debug/queues").data), "the put to wait")
+            member.start()
+            self.assertEqual(put.communicate()[0], "OK\n")
+
+
+if __name__ == "__main__":
+    support.main()
