@@ -20,6 +20,22 @@ constexpr int kSkipBody = 1;
 constexpr size_t kFramingBytes = size_t{16} * 1024;
 constexpr size_t kFramingPerBodyByte = 8;
 
+// The position of the first byte above 127 in the request line, or npos.
+size_t find_non_ascii(std::string_view bytes, bool line_begun) {
+  size_t at = line_begun ? 0 : bytes.find_first_not_of("\r\n");
+  for (; at < bytes.size() && bytes[at] != '\n'; ++at) {
+    if (static_cast<unsigned char>(bytes[at]) > 127) return at;
+  }
+  return std::string_view::npos;
+}
+
+// curl sends UTF-8 in a query as it is, and etcd accepts that. llhttp requires percent-encoding.
+llhttp_errno_t execute_escaped(llhttp_t& parser, unsigned char byte) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  const char escaped[] = {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+  return llhttp_execute(&parser, escaped, sizeof escaped);
+}
+
 }  // namespace
 
 size_t LineGuard::scan(std::string_view bytes, bool& broken) {
@@ -138,9 +154,15 @@ size_t Http1Parser::read(std::string_view bytes) {
       break;
     }
     std::string_view part = bytes.substr(0, room_);
+    const size_t non_ascii = kind_ == Kind::kRequest && guard_.in_first_line()
+                                 ? find_non_ascii(part, guard_.begun())
+                                 : std::string_view::npos;
+    part = part.substr(0, non_ascii == 0 ? 1 : non_ascii);
     bool broken = false;
     if (guarded) part = part.substr(0, guard_.scan(part, broken));
-    const llhttp_errno_t result = llhttp_execute(&parser_, part.data(), part.size());
+    const llhttp_errno_t result =
+        non_ascii == 0 && !broken ? execute_escaped(parser_, static_cast<unsigned char>(part[0]))
+                                  : llhttp_execute(&parser_, part.data(), part.size());
     size_t read = part.size();
     if (result == HPE_PAUSED) {
       read = static_cast<size_t>(llhttp_get_error_pos(&parser_) - part.data());

@@ -27,6 +27,7 @@ class LineGuard {
   bool complete() const { return complete_; }
   // Something of the message has come, beyond empty lines before it.
   bool begun() const { return line_bytes_ > 0 || lines_ > 0; }
+  bool in_first_line() const { return lines_ == 0; }
   char first_byte() const { return first_byte_; }
   void reset() { *this = LineGuard(); }
   // What follows are trailers: fields without a line before them, possibly none.

@@ -614,5 +614,28 @@ TEST(Http1Server, HandlersOutliveNoSession) {
   EXPECT_FALSE(requests.served[0]->abort.has_value());
 }
 
+TEST(Http1Target, HasItsNonAsciiBytesEncoded) {
+  for (uint64_t seed = 1; seed < 20; ++seed) {
+    Server server;
+    const std::string request =
+        "\r\nPUT /é?key=café\xff HTTP/1.1\r\nHost: a\r\nX: é\r\nContent-Length: 2\r\n\r\né";
+    EXPECT_TRUE(converse(*server.session, request + request, seed).ends_with("\r\n\r\né"));
+    ASSERT_EQ(server.requests.served.size(), 2U);
+    for (const auto& served : server.requests.served) {
+      EXPECT_EQ(served->request.path, "/%C3%A9?key=caf%C3%A9%FF");
+      EXPECT_EQ(served->request.headers.get("x"), "é");
+    }
+  }
+}
+
+TEST(Http1Target, IsTheOnlyPartOfTheRequestLineWithNonAsciiBytes) {
+  for (const std::string line : {"éGET / HTTP/1.1", "GET / HTTP/1.1é", "GET / HTTP/1.1\ré"}) {
+    Server server;
+    server.say(line + "\r\nHost: a\r\n\r\n");
+    EXPECT_TRUE(server.requests.served.empty()) << line;
+    EXPECT_TRUE(server.session->finished()) << line;
+  }
+}
+
 }  // namespace
 }  // namespace gatehouse::http::testing
