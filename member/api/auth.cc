@@ -182,7 +182,11 @@ class Authenticate final : public PasswordCall {
     attempt_->hash =
         login->hash.empty() ? auth::hash_of_nothing(context().limits.bcrypt_cost) : login->hash;
     run_in_pool(
-        [attempt = attempt_, tokens = context().callers.web_tokens(), revision = revision_] {
+        [waiting = std::weak_ptr(attempt_), tokens = context().callers.web_tokens(),
+         revision = revision_] {
+          // The queue must not keep the name and password of a caller that has left: they can be large.
+          const std::shared_ptr<Attempt> attempt = waiting.lock();
+          if (!attempt) return;
           attempt->matches = verify_password(attempt->password, attempt->hash);
           // Signing now spares a verified caller a second wait in the queue.
           if (attempt->matches && tokens != nullptr) {

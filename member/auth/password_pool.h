@@ -19,8 +19,9 @@ namespace gatehouse::auth {
 
 class PasswordPool {
  public:
-  // At the default cost, a thread hashes about 15 passwords a second.
-  static constexpr size_t kMaxWaiting = 256;
+  // Go's client logs in for every stream that it opens, and does not retry a refusal. The callers'
+  // deadlines limit the wait, so this only has to bound the memory.
+  static constexpr size_t kMaxWaiting = 8192;
 
   // Uses up to three quarters of `cpus`, rounded up. An idle pool has no threads.
   explicit PasswordPool(size_t cpus = env::available_cpus()) : max_workers_(cpus - cpus / 4) {}

@@ -15,7 +15,7 @@ import subprocess
 
 from tests.e2e import h2, support
 from tests.e2e.support import Case, connect, read_all
-from tests.lib import certificates, cluster
+from tests.lib import certificates, cluster, etcd_grpc
 from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
@@ -140,18 +140,27 @@ class Strangers(Case):
                     sock.close()
             self.assert_counts(server, "connections", fill)
 
-    def test_logins_that_wait(self):
-        """Comparing a password is slow on purpose; who waits behind 256 others is told so."""
-        server = Server(self, "member", "--bcrypt-cost=13")
+    def start_logins(self, count, password, cost):
+        server = Server(self, "member", f"--bcrypt-cost={cost}")
         for path, body in (("user/add", {"name": "root", "password": "p"}), ("role/add", {"name": "root"}),
                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
             self.assertEqual(try_post(server.port, f"/v3/auth/{path}", body)[0], 200)
-        body = b'{"name":"root","password":"no"}'
-        request = b"POST /v3/auth/authenticate HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
-        clients = [connect(server.port) for _ in range(300)]
-        for client in clients:
+        calls = []
+        for _ in range(count // 500):
+            client = etcd_grpc.Client(server.daemon.endpoint)
             self.addCleanup(client.close)
-            client.sendall(request)
+            log_in = client.channel.unary_unary("/etcdserverpb.Auth/Authenticate")
+            calls += [log_in.future(etcd_grpc.message(f1="root", f2=password), timeout=120) for _ in range(500)]
+        return server, calls
+
+    def test_a_burst_of_logins_is_served(self):
+        """Go's client logs in once for each stream that it opens."""
+        _, calls = self.start_logins(500, "p", cost=6)
+        self.assertEqual({call.code().name for call in calls}, {"OK"})
+
+    def test_logins_that_wait(self):
+        """Comparing a password is slow on purpose, and only 8,192 logins may wait for it."""
+        server, _calls = self.start_logins(9000, "no", cost=13)
         wait_for(lambda: server.reached()["waiting"] > 0, "a login to be refused")
         self.assertEqual(cluster.http_get(server.port, "/livez")[0], 200)
 
