@@ -21,6 +21,12 @@ constexpr uint64_t kMaxWindowMs = 32;
 // On a short link, more wide windows would only put megabytes in front of small responses.
 constexpr int kMaxWidePartCalls = 4;
 std::atomic<int> wide_part_calls{0};
+// A full link delivers full packets.
+constexpr size_t kBulkPieceBytes = 1024;
+
+size_t window_for_distance(const http::ClientStream& stream) {
+  return std::min(stream.round_trip_ms(), kMaxWindowMs) * kWindowBytesPerMs;
+}
 
 // A message that is received whole is copied on its way to the client.
 size_t max_message_bytes(const CallOptions& options, bool accepts_parts) {
@@ -36,6 +42,19 @@ Metadata lenient_metadata(const http::Headers& headers) {
 
 }  // namespace
 
+bool HttpCall::Owner::congested(uint64_t waited_ms, uint64_t now_ms) const {
+  const uint64_t halfway_ms = now_ms - waited_ms / 2;
+  return answered_call_ms_ <= halfway_ms && (bulk_received_ms_ > halfway_ms || uploading());
+}
+
+void HttpCall::Owner::note_head(uint64_t opened_ms) {
+  answered_call_ms_ = std::max(answered_call_ms_, opened_ms);
+}
+
+void HttpCall::Owner::note_body(size_t bytes, uint64_t now_ms) {
+  if (bytes >= kBulkPieceBytes) bulk_received_ms_ = now_ms;
+}
+
 HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& options,
                    ClientHandler& handler)
     : executor_(executor),
@@ -43,6 +62,8 @@ HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& opt
       handler_(handler),
       accepts_parts_(handler.accepts_parts()),
       deadline_ms_(options.deadline_ms),
+      max_silence_ms_(options.max_silence_ms),
+      progress_ms_(executor.now_ms()),
       inbound_(max_message_bytes(options, accepts_parts_)),
       timer_(executor, [this] { on_timer(); }) {
   if (accepts_parts_) inbound_.allow_parts(kMaxWholeMessageBytes);
@@ -66,19 +87,16 @@ void HttpCall::wait(std::string_view path, const Metadata& metadata, uint64_t ma
   kept_ = std::make_unique<Kept>();
   kept_->path = path;
   kept_->metadata = metadata;
-  give_up_ms_ = executor_.now_ms() + max_wait_ms;
-  arm(std::min(give_up_ms_, deadline_ms_.value_or(UINT64_MAX)));
+  if (max_silence_ms_ != 0) max_wait_ms = std::min(max_wait_ms, max_silence_ms_);
+  arm(std::min(executor_.now_ms() + max_wait_ms, deadline_ms_.value_or(UINT64_MAX)));
 }
 
 void HttpCall::opened(http::ClientStream& stream) {
   CHECK(state_ == State::kWaiting);
   state_ = State::kOpen;
   stream_ = &stream;
-  if (deadline_ms_) {
-    arm(*deadline_ms_);
-  } else {
-    timer_.cancel();
-  }
+  opened_ms_ = executor_.now_ms();
+  arm_while_open();
   if (kept_ == nullptr) return;
   if (!kept_->body.empty()) stream.send_body(kept_->body);
   if (kept_->half_closed) stream.send_end();
@@ -90,6 +108,23 @@ void HttpCall::arm(uint64_t when_ms) {
   timer_.arm(when_ms > now ? when_ms - now : 0);
 }
 
+void HttpCall::arm_while_open() {
+  uint64_t due_ms = deadline_ms_.value_or(UINT64_MAX);
+  // Polled, because no callback reports that some of the request has left.
+  if (max_silence_ms_ != 0)
+    due_ms = std::min(due_ms, executor_.now_ms() + (max_silence_ms_ + 3) / 4);
+  due_ms == UINT64_MAX ? timer_.cancel() : arm(due_ms);
+}
+
+bool HttpCall::check_silence() {
+  if (max_silence_ms_ == 0) return false;
+  const uint64_t now = executor_.now_ms();
+  const size_t unsent = stream_ != nullptr ? stream_->unsent() : 0;
+  if (std::exchange(unsent_bytes_, unsent) != unsent || inbound_.has_backlog()) progress_ms_ = now;
+  const bool queued = state_ == State::kOpen && owner_->congested(now - progress_ms_, now);
+  return !queued && now - progress_ms_ >= max_silence_ms_;
+}
+
 void HttpCall::on_timer() {
   if (state_ == State::kOver) {
     const std::unique_ptr<CallResult> result = std::move(result_);
@@ -97,9 +132,9 @@ void HttpCall::on_timer() {
     return;
   }
   const uint64_t now = executor_.now_ms();
-  const bool deadline = deadline_ms_ && now >= *deadline_ms_;
+  const bool deadline = (deadline_ms_ && now >= *deadline_ms_) || check_silence();
   if (state_ == State::kOpen) {
-    if (deadline) fail(Status(StatusCode::kDeadlineExceeded, kDeadlineText));
+    deadline ? fail(Status(StatusCode::kDeadlineExceeded, kDeadlineText)) : arm_while_open();
     return;
   }
   std::string what = " while waiting for " + owner_->waiting_for();
@@ -151,6 +186,8 @@ void HttpCall::on_writable() {
 // ---- what the server sends
 
 void HttpCall::on_head(int status, const http::Headers& headers) {
+  progress_ms_ = executor_.now_ms();
+  owner_->note_head(opened_ms_);
   if (std::optional<Status> grpc_status = status_from(headers)) {
     status_ = std::move(grpc_status);  // trailers only: the end follows
     trailing_ = lenient_metadata(headers);
@@ -182,6 +219,7 @@ void HttpCall::on_body(std::string_view bytes) {
     stream_->consumed(bytes.size());
     return;
   }
+  owner_->note_body(bytes.size(), executor_.now_ms());
   pump(bytes);
 }
 
@@ -205,7 +243,7 @@ bool HttpCall::on_inbound_part(std::string_view bytes, size_t remaining) {
 void HttpCall::widen_window() {
   size_t bytes = kWideWindowBytes;
   if (bulk()) {
-    bytes = std::max(bytes, std::min(stream_->round_trip_ms(), kMaxWindowMs) * kWindowBytesPerMs);
+    bytes = std::max(bytes, window_for_distance(*stream_));
     if (bytes == kWideWindowBytes && wide_part_calls >= kMaxWidePartCalls) return;
     // The window is held in memory whenever the call's own client is slow. Each call leaves as much
     // of the budget as it takes, so that paused clients do not use it all.
@@ -220,11 +258,30 @@ void HttpCall::widen_window() {
   } else if (client_memory::over_budget()) {
     return;
   }
-  widened_ = true;
+  window_bytes_ = bytes;
+  measured_ms_ = executor_.now_ms();
+  stream_->widen_window(bytes);
+}
+
+// Half of the window has been read. If that took only about a round trip, the limit is the window,
+// and neither the link nor the reader.
+void HttpCall::grow_window() {
+  const uint64_t took_ms = progress_ms_ - std::exchange(measured_ms_, progress_ms_);
+  consumed_bytes_ = 0;
+  const size_t bytes = std::min(4 * window_bytes_, window_for_distance(*stream_));
+  if (bytes <= window_bytes_ || took_ms / 2 > stream_->round_trip_ms()) return;
+  const size_t left_for_watchers = client_memory::max_bytes() / 8 * 7;
+  if (client_memory::over_budget() ||
+      !client_memory::StandingHold::has_room(bytes - grown_window_.bytes() + left_for_watchers)) {
+    return;
+  }
+  grown_window_.set(bytes);
+  window_bytes_ = bytes;
   stream_->widen_window(bytes);
 }
 
 void HttpCall::pump(std::string_view bytes) {
+  progress_ms_ = executor_.now_ms();
   bool gone = false;
   gone_ = &gone;
   size_t credit = 0;
@@ -234,7 +291,11 @@ void HttpCall::pump(std::string_view bytes) {
   if (stream_ != nullptr && credit > 0) {
     stream_->consumed(credit);
     consumed_bytes_ += credit;
-    if (!widened_ && consumed_bytes_ > (bulk() ? kPartBytes : kPartWindowBytes)) widen_window();
+    if (window_bytes_ == 0) {
+      if (consumed_bytes_ > (bulk() ? kPartBytes : kPartWindowBytes)) widen_window();
+    } else if (!bulk() && consumed_bytes_ >= window_bytes_ / 2) {
+      grow_window();
+    }
   }
   if (outcome == Inbound::Outcome::kFailed) {
     fail(inbound_.error());

@@ -3,6 +3,10 @@
 //   kWaiting ----> kOpen ----> kOver       (any state may go to kOver)
 //
 // In kWaiting what the caller sends is kept, for no connection has taken the call yet.
+//
+// For CallOptions::max_silence_ms, a call makes progress while its request leaves, its response
+// arrives, or its handler has not read what has arrived. It also outlasts that limit while it is
+// queued behind other calls' data.
 #pragma once
 
 #include <cstddef>
@@ -36,9 +40,22 @@ class HttpCall final : public ClientCall,
     virtual std::string waiting_for() const = 0;
     // The owner is being destroyed: what a call has to tell must wait for a later turn.
     virtual bool going() const = 0;
+    // See httpio::ClientConnection::uploading().
+    virtual bool uploading() const = 0;
+
+    // Whether a response that has been due for `waited_ms` may be queued behind other data. In the
+    // second half of that time, data was in transit, and no call made a round trip.
+    bool congested(uint64_t waited_ms, uint64_t now_ms) const;
+    // The calls report what they receive.
+    void note_head(uint64_t opened_ms);
+    void note_body(size_t bytes, uint64_t now_ms);
 
    protected:
     ~Owner() = default;
+
+   private:
+    uint64_t bulk_received_ms_ = 0;
+    uint64_t answered_call_ms_ = 0;  // when the newest of the answered calls was opened
   };
 
   HttpCall(env::Executor& executor, Owner& owner, const CallOptions& options,
@@ -93,9 +110,12 @@ class HttpCall final : public ClientCall,
   void on_turn_end() override;
 
   void arm(uint64_t when_ms);
+  void arm_while_open();
   void on_timer();
+  bool check_silence();
   void pump(std::string_view bytes);
   void widen_window();
+  void grow_window();
   // The call may receive its only message in parts. A stream begins with a short message.
   bool bulk() const { return accepts_parts_ && !received_; }
   void finish_when_drained();
@@ -112,15 +132,21 @@ class HttpCall final : public ClientCall,
   bool ended_ = false;    // END_STREAM came
   bool blocked_ = false;  // the caller may be waiting for on_can_send
   const bool accepts_parts_;
-  bool widened_ = false;
   bool received_ = false;               // a whole message
   bool in_parts_ = false;               // a message is incomplete
   bool counted_ = false;                // among the bulk calls with a wide window
   client_memory::OptionalHold window_;  // if it was widened for parts
-  size_t consumed_bytes_ = 0;
+  // A window cannot be taken back, so one that has grown counts until the call ends.
+  client_memory::StandingHold grown_window_;
+  size_t window_bytes_ = 0;    // 0 until it is widened
+  size_t consumed_bytes_ = 0;  // since measured_ms_
+  uint64_t measured_ms_ = 0;
   http::ClientStream* stream_ = nullptr;
   std::optional<uint64_t> deadline_ms_;
-  uint64_t give_up_ms_ = UINT64_MAX;  // while kWaiting
+  const uint64_t max_silence_ms_;
+  uint64_t opened_ms_ = 0;
+  uint64_t progress_ms_;
+  size_t unsent_bytes_ = 0;  // at the last check for silence
   Inbound inbound_;
   env::Timer timer_;  // deadline; or, once over, the turn in which to tell
   std::unique_ptr<Kept> kept_;

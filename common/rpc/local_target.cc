@@ -1,5 +1,6 @@
 #include "common/rpc/local_target.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -129,9 +130,10 @@ class LocalTarget::Call final : private ServerCall {
     metadata_ = options.metadata;
     if (options.peer != nullptr) own_peer_ = *options.peer;
     deadline_ms_ = options.deadline_ms;
-    if (deadline_ms_) {
+    max_silence_ms_ = options.max_silence_ms;
+    if (deadline_ms_ || max_silence_ms_ != 0) {
       deadline_timer_.emplace(target_.executor_, [this] { deadline_passed(); });
-      deadline_timer_->arm(*deadline_ms_ - target_.executor_.now_ms());
+      arm_deadline();
     }
     schedule();
   }
@@ -249,6 +251,7 @@ class LocalTarget::Call final : private ServerCall {
     if (!begun_ && !finished_) begin();
     while (!finished_ && server_wants_ && !to_server_.empty()) {
       const std::string message = to_server_.pop();
+      if (max_silence_ms_ != 0) arm_deadline();
       const size_t limit = target_.server_.limits().max_receive_bytes;
       if (message.size() > limit) {
         fail(too_large(message.size(), limit));
@@ -290,6 +293,7 @@ class LocalTarget::Call final : private ServerCall {
     while (handle_ != nullptr && client_wants_ && !to_client_.empty()) {
       const size_t rest = to_client_.front_rest();
       const std::string message = to_client_.pop();
+      if (max_silence_ms_ != 0) arm_deadline();
       const size_t size = rest > 0 ? rest : message.size();
       if (size > max_to_client_) {
         end_client(too_large(size, max_to_client_));
@@ -383,7 +387,19 @@ class LocalTarget::Call final : private ServerCall {
     result_.emplace(CallResult{std::move(status), {}, Executed::kMaybe});
   }
 
+  uint64_t time_left_ms() const {
+    const uint64_t now_ms = target_.executor_.now_ms();
+    return std::max(deadline_ms_.value_or(UINT64_MAX), now_ms) - now_ms;
+  }
+
+  void arm_deadline() {
+    deadline_timer_->arm(
+        std::min(time_left_ms(), max_silence_ms_ != 0 ? max_silence_ms_ : UINT64_MAX));
+  }
+
   void deadline_passed() {
+    // A handler that waits for the client to read is not silent.
+    if (time_left_ms() > 0 && !to_client_.empty()) return arm_deadline();
     const Status status(StatusCode::kDeadlineExceeded, kDeadlinePassed);
     end_client(status);
     cancel(status);
@@ -409,6 +425,7 @@ class LocalTarget::Call final : private ServerCall {
   Metadata metadata_;
   std::optional<env::PeerInfo> own_peer_;
   std::optional<uint64_t> deadline_ms_;
+  uint64_t max_silence_ms_ = 0;
   std::optional<env::Timer> deadline_timer_;
   uint64_t started_us_ = 0;  // where observed_
   CallSpan span_;

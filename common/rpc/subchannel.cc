@@ -73,7 +73,8 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void connect_now();
   void drain();
   size_t end_silent(uint64_t since_ms, const Status& why);
-  bool uploading() const {
+  uint64_t now_ms() const { return executor_.now_ms(); }
+  bool uploading() const override {
     return std::any_of(connections_.begin(), connections_.end(),
                        [](const Connection& each) { return each.link->uploading(); });
   }
@@ -451,6 +452,9 @@ size_t Subchannel::end_silent(uint64_t since_ms, const Status& why) {
   return impl_->end_silent(since_ms, why);
 }
 bool Subchannel::uploading() const { return impl_->uploading(); }
+bool Subchannel::congested(uint64_t waited_ms) const {
+  return impl_->congested(waited_ms, impl_->now_ms());
+}
 ChannelState Subchannel::state() const { return impl_->state(); }
 const Status& Subchannel::last_error() const { return impl_->last_error(); }
 const std::string& Subchannel::address() const { return impl_->address(); }

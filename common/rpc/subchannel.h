@@ -113,6 +113,8 @@ class Subchannel final : public CallTarget {
   size_t end_silent(uint64_t since_ms, const Status& why);
   // See httpio::ClientConnection::uploading().
   bool uploading() const;
+  // See HttpCall::Owner::congested().
+  bool congested(uint64_t waited_ms) const;
 
   ChannelState state() const;
   const Status& last_error() const;  // of the last failed attempt or lost connection; OK before

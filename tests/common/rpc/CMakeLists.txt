@@ -5,7 +5,7 @@ gatehouse_test(rpc_server_test
   SOURCES server_test.cc
   DEPS common_rpc common_codec common_env)
 gatehouse_test(rpc_call_test
-  SOURCES call_test.cc subchannel_test.cc
+  SOURCES call_test.cc subchannel_test.cc transfer_test.cc
   DEPS common_rpc common_httpio common_net common_env)
 gatehouse_test(rpc_local_test
   SOURCES local_target_test.cc

@@ -431,5 +431,24 @@ TEST(LocalTargetTest, DestroyedUnderCalls) {
   EXPECT_EQ(waiting.finishes + unbegun.finishes, 0);
 }
 
+TEST_P(RoadTest, OnlySilenceOfTheServerTimesOut) {
+  Recorder chat;
+  rig_.begin(*target_, chat, "/test.Echo/Chat", {.max_silence_ms = 1000});
+  for (int i = 0; i < 8; ++i) {
+    chat.reading = i < 5;
+    chat.call->send("hello");
+    settle();
+  }
+  settle(5000);
+  chat.reading = true;
+  chat.call->want_message();
+  settle();
+  EXPECT_EQ(chat.messages.size(), 8U);
+  EXPECT_FALSE(chat.finished());
+  settle();
+  EXPECT_EQ(chat.code(), StatusCode::kDeadlineExceeded);
+  EXPECT_EQ(state_.alive, 0);
+}
+
 }  // namespace
 }  // namespace gatehouse::rpc
