@@ -350,7 +350,10 @@ void Endpoint::probe() {
 
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {
   probe_timer_.arm(options_.probe_interval_ms);
-  if (result.status.code() == StatusCode::kDeadlineExceeded && connection_.uploading()) return;
+  if (result.status.code() == StatusCode::kDeadlineExceeded &&
+      (connection_.uploading() || connection_.congested(executor_.now_ms() - probed_ms_))) {
+    return;
+  }
   probe_ended_ms_ = executor_.now_ms();
   status_.reset();
   awaits_first_probe_ = false;

@@ -80,9 +80,10 @@ void LagMonitor::run_round() {
     if (any_hung && probe.succeeded()) endpoint->end_orphaned_calls();
     probe.end_round(current != nullptr);
     // Sampled in every round, so that an upload that ends just before the verdict still counts.
-    const bool behind_upload = probe.waiting() && endpoint->connection().uploading();
+    const bool queued = probe.waiting() && (endpoint->connection().uploading() ||
+                                            endpoint->connection().congested(probe.waited_ms()));
     if (current != nullptr) {
-      if (probe.rounds_lost() >= kRoundsToLose && !behind_upload && probe.waited_ms() >= kLagMs) {
+      if (probe.rounds_lost() >= kRoundsToLose && !queued && probe.waited_ms() >= kLagMs) {
         endpoint->set_lagging(true);
       }
       // A leader with a stalled disk that keeps leading has found no better member, and every
