@@ -29,7 +29,7 @@ rpc::CallOptions HttpCaller::watch_options() const {
 
 void HttpCaller::call(std::string_view method, std::string_view message, rpc::UnaryDone done) {
   rpc::CallOptions options = options_as_caller(stream_);
-  options.deadline_ms = target_.executor().now_ms() + timeout_ms_;
+  options.max_silence_ms = timeout_ms_;
   if (credentials_.kind == Credentials::Kind::kPassword) {
     options.metadata.emplace_back("authorization", authorization_of(stream_));
     options.peer = &stream_.peer();

@@ -19,7 +19,7 @@ namespace gatehouse::etcd {
 
 class HttpCaller {
  public:
-  // All references outlive it. `timeout_ms` applies to each call, including its login.
+  // All references outlive it. `timeout_ms` limits the silence of each call, and its login.
   HttpCaller(const http::ServerStream& stream, PasswordTarget& target, uint64_t timeout_ms);
 
   // One at a time. `done` is not called if this is destroyed or cancelled first.

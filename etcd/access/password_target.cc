@@ -151,9 +151,13 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
     const uint64_t now_ms = executor_.now_ms();
     rpc::CallOptions options = options_;
     options.deadline_ms = now_ms + kLoginTimeoutMs;
+    options.max_silence_ms = 0;  // more patient calls may share the login
     login_.wait(tokens_.log_in(credentials_, options));
-    if (options_.deadline_ms)
+    if (options_.deadline_ms) {
       login_.give_up_after(std::max(*options_.deadline_ms, now_ms) - now_ms);
+    } else if (options_.max_silence_ms != 0) {
+      login_.give_up_after(options_.max_silence_ms);
+    }
   }
 
   void on_login() {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string_view>
 #include <utility>
 
 #include "common/env/executor.h"
@@ -22,7 +23,8 @@ std::unique_ptr<rpc::ClientCall> call(rpc::CallTarget& target, Method<Request, R
   return rpc::call_unary_typed<Response>(target, method.path, options, request, std::move(done));
 }
 
-// Makes one call at a time. Starting another, or destroying the caller, cancels it.
+// Makes one call at a time. Starting another, or destroying the caller, cancels it. A transaction
+// can be large, so it times out only when it is silent.
 class SerialCaller {
  public:
   // The executor and the target outlive it.
@@ -32,8 +34,14 @@ class SerialCaller {
   // `done(const Status&, const Response&)` runs in a later turn, and may start the next call.
   template <typename Request, typename Response, typename Done>
   void call(Method<Request, Response> method, const Request& request, Done done) {
+    rpc::CallOptions options;
+    if (std::string_view(method.path) == kTxn.path) {
+      options.max_silence_ms = timeout_ms_;
+    } else {
+      options.deadline_ms = executor_.now_ms() + timeout_ms_;
+    }
     call_ = client::call(
-        target_, method, {.deadline_ms = executor_.now_ms() + timeout_ms_}, request,
+        target_, method, options, request,
         [this, done = std::move(done)](const rpc::CallResult& result, const Response& response) {
           executor_.destroy_later(std::move(call_));
           done(result.status, response);

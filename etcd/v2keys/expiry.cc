@@ -34,7 +34,7 @@ Expiry::~Expiry() = default;
 rpc::CallOptions Expiry::call_options() const {
   constexpr uint64_t kTimeoutMs = 10'000;
   rpc::CallOptions options;
-  options.deadline_ms = executor_.now_ms() + kTimeoutMs;
+  options.max_silence_ms = kTimeoutMs;
   return options;
 }
 

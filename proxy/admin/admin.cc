@@ -86,8 +86,8 @@ class Fetch final : public Waiting {
     const std::string address = parts.upstream.preferred_address();
     get_ = std::make_unique<httpio::OneRequest>(
         parts.upstream.executor(), parts.http_dialer_for(address), address,
-        httpio::OneRequest::Content{.path = std::move(path)}, kFetchTimeoutMs,
-        [this](Result<httpio::Response> response) {
+        httpio::OneRequest::Content{.path = std::move(path), .timeout_on_silence = true},
+        kFetchTimeoutMs, [this](Result<httpio::Response> response) {
           if (!response.ok()) {
             web::send(stream, web::text_error(503, response.status().message()));
             return;

@@ -36,7 +36,7 @@ HistoryCheck::HistoryCheck(upstream::Upstream& upstream, Caller caller, Position
 
 void HistoryCheck::read(Step step) {
   rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
+  options.max_silence_ms = kTimeoutMs;
   call_ = caller_.call(
       upstream_, client::kRange.path, std::move(options), revision_request(caller_.key, 0),
       [this, step](const rpc::CallResult& result, std::string_view response) {

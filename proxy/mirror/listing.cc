@@ -16,14 +16,17 @@ Listing::Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Ow
   ask_page();
 }
 
-void Listing::ask_page() {
+void Listing::ask_page(int attempt) {
   rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + kPageTimeoutMs;
+  options.max_silence_ms = kMaxSilenceMs;
   options.max_receive_bytes = pager_.max_response_bytes();
   call_ = caller_.call(
       upstream_, client::kRange.path, std::move(options), pager_.request(),
-      [this](const rpc::CallResult& result, std::string_view response) {
+      [this, attempt](const rpc::CallResult& result, std::string_view response) {
         if (result.status.ok()) return on_response(response);
+        const bool interrupted = result.status.code() == StatusCode::kUnavailable ||
+                                 result.status.code() == StatusCode::kDeadlineExceeded;
+        if (interrupted && bytes_ > 0 && attempt < kMaxPageAttempts) return ask_page(attempt + 1);
         pager_.shrink(result.status) ? ask_page() : owner_.on_list_failed(result.status);
       },
       connection_);

@@ -1,5 +1,6 @@
 // Listing: a key range read whole from the members, page by page, all of it at the revision of the
-// first page.
+// first page. A page may take any time while it arrives. If a later page breaks off, it is requested
+// again, as long as a connection is left that leads to the same history.
 //
 // Thread: the upstream's loop. Destroyed early it is never heard of again.
 #pragma once
@@ -21,7 +22,8 @@ namespace gatehouse::mirror {
 
 class Listing final {
  public:
-  static constexpr uint64_t kPageTimeoutMs = 10'000;
+  static constexpr uint64_t kMaxSilenceMs = 10'000;
+  static constexpr int kMaxPageAttempts = 3;
 
   // Never called before the constructor has returned. May destroy the listing in any of these.
   class Owner {
@@ -47,7 +49,7 @@ class Listing final {
   uint64_t connection() const { return connection_; }
 
  private:
-  void ask_page();
+  void ask_page(int attempt = 1);
   void on_response(std::string_view response);
 
   client::Pager pager_;

@@ -143,7 +143,7 @@ void PrefixSet::check_if_lost(const std::string& prefix, Sighting& sighting) {
 
 void PrefixSet::read(const std::string& request, size_t max_bytes, OnRange done) {
   rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + kReadTimeoutMs;
+  options.max_silence_ms = kReadTimeoutMs;
   options.max_receive_bytes = max_bytes;
   if (revision_ == 0) options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
   upstream::Target target(
@@ -188,7 +188,7 @@ void PrefixSet::watch() {
 
 void PrefixSet::ask_version() {
   rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + kReadTimeoutMs;
+  options.max_silence_ms = kReadTimeoutMs;
   upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
   calls_.push_back(
       client::call(target, client::kStatus, options, etcdserverpb::StatusRequest(),
