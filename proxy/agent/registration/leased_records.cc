@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "etcd/client/requests.h"
+#include "etcd/errors.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::agent {
@@ -18,6 +19,13 @@ bool is_rejection(const Status& status) {
          status.code() == StatusCode::kResourceExhausted ||
          (status.code() == StatusCode::kInvalidArgument &&
           !upstream::Account::is_about_token(status.message()));
+}
+
+// Whether the records of a refused batch may succeed one by one.
+bool should_split(const Write& write, const Status& status) {
+  return write.records.size() > 1 && (status.code() == StatusCode::kPermissionDenied ||
+                                      etcd::errors::kTooManyOps.matches(status) ||
+                                      etcd::errors::kRequestTooLarge.matches(status));
 }
 
 }  // namespace
@@ -96,6 +104,7 @@ void LeasedRecords::step() {
     for (auto& [key, known] : records_.known) known.adopted = false;
   }
   if (auto write = next_write(records_, deletes_first_)) return send(*std::move(write));
+  records_.delete_alone = false;
   if (records_.lease != 0) {
     if (audit()) return;
     verifying_ = false;
@@ -166,7 +175,7 @@ void LeasedRecords::send(Write write) {
 // A role may allow only some of the keys, and those must still be written.
 void LeasedRecords::on_rejected(const Write& write, const Status& why) {
   const bool denied = why.code() == StatusCode::kPermissionDenied;
-  if (denied && write.records.size() > 1) {
+  if (should_split(write, why)) {
     for (const auto& [key, value] : write.records) {
       if (records_.wanted.contains(key)) records_.wanted.at(key).alone = true;
     }
@@ -195,8 +204,15 @@ void LeasedRecords::retry_denied() {
 }
 
 void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& response) {
+  if (!response.succeeded()) {  // a claim has failed
+    std::vector<mvccpb::KeyValue> holders;
+    for (const auto& result : response.responses()) {
+      for (const auto& holder : result.response_range().kvs()) holders.push_back(holder);
+    }
+    count();
+    return on_held(holders);
+  }
   for (const auto& [key, value] : write.records) {
-    if (!response.succeeded()) break;
     records_.known[key].value = value;
     records_.known[key].overwritten = false;
     if (records_.is_presence(key)) {
@@ -212,9 +228,6 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
   for (const auto& result : response.responses()) {
     const int64_t replaced = result.response_put().prev_kv().lease();  // of the "alive" key
     if (replaced != 0 && replaced != records_.lease) previous_lease_ = replaced;
-    for (const mvccpb::KeyValue& holder : result.response_range().kvs()) {  // a claim has failed
-      on_held(write.records.front().first, holder);
-    }
     // The host was listed as lost. If this call fails, the empty lease of that record expires.
     for (const mvccpb::KeyValue& lost : result.response_delete_range().prev_kvs()) {
       if (lost.lease() == 0) continue;
@@ -227,6 +240,10 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
 }
 
 void LeasedRecords::on_deleted(const Write& write, const Status& status) {
+  if (should_split(write, status)) {
+    records_.delete_alone = true;
+    return step();
+  }
   const std::string& key = write.records.front().first;
   const bool leftover = write.kind == Write::Kind::kDeleteLeftover;
   // The earlier process had the same user, and cannot have written a key that is denied.
@@ -234,9 +251,10 @@ void LeasedRecords::on_deleted(const Write& write, const Status& status) {
     if (status.code() == StatusCode::kPermissionDenied) records_.known[key].denied = true;
     return on_failure("a record was not deleted: " + key, status);
   }
-  leftover ? records_.leftovers.erase(key) : records_.known.erase(key);
-  if (!leftover && !options_.optional && !records_.is_presence(key)) {
-    LOG_INFO(logger_, "deregistered a local service", {"key", key});
+  for (const auto& [deleted, value] : write.records) {
+    leftover ? records_.leftovers.erase(deleted) : records_.known.erase(deleted);
+    if (leftover || options_.optional || records_.is_presence(deleted)) continue;
+    LOG_INFO(logger_, "deregistered a local service", {"key", deleted});
   }
   count();
   step();
@@ -263,24 +281,36 @@ void LeasedRecords::check_presence_permission() {
   });
 }
 
-// The next claim overwrites the holder's record, unless the key is given up first.
-void LeasedRecords::on_held(const std::string& key, const mvccpb::KeyValue& holder) {
-  if (!records_.wanted.contains(key)) return;
-  WantedRecord& wanted = records_.wanted.at(key);
-  if (holder.lease() == 0 || is_own_lease(holder.lease()) || holder.value() == wanted.value) {
-    wanted.replaceable = holder.mod_revision();
-    return;
-  }
-  const auto done = [this, key, holder](const Status& status, const auto& lease) {
-    if (!status.ok()) return on_failure("the records were not read", status);
-    if (records_.wanted.contains(key)) records_.wanted.at(key).replaceable = holder.mod_revision();
-    offer(key, holder.value(),
-          lease.grantedttl() == options_.linger_s && options_.linger_s != options_.ttl_s);
-    step();
+// The next claim overwrites each holder's record, unless the key is given up first.
+void LeasedRecords::on_held(const std::vector<mvccpb::KeyValue>& holders,
+                            const std::map<int64_t, bool>& lingering) {
+  const auto is_contested = [this](const mvccpb::KeyValue& holder) {
+    return records_.wanted.contains(holder.key()) && holder.lease() != 0 &&
+           !is_own_lease(holder.lease()) &&
+           holder.value() != records_.wanted.at(holder.key()).value;
   };
-  etcdserverpb::LeaseTimeToLiveRequest request;
-  request.set_id(holder.lease());
-  caller_.call(client::kLeaseTimeToLive, request, done);
+  for (const mvccpb::KeyValue& holder : holders) {
+    if (!is_contested(holder) || lingering.contains(holder.lease())) continue;
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(holder.lease());
+    const auto done = [=, this](const Status& status, const auto& lease) {
+      if (!status.ok()) return on_failure("the records were not read", status);
+      std::map<int64_t, bool> answers = lingering;
+      answers[request.id()] =
+          lease.grantedttl() == options_.linger_s && options_.linger_s != options_.ttl_s;
+      on_held(holders, answers);
+    };
+    return caller_.call(client::kLeaseTimeToLive, request, done);
+  }
+  // An offer can start the next write, which must not replace a record that is yet to be offered.
+  for (const mvccpb::KeyValue& holder : holders) {
+    if (!records_.wanted.contains(holder.key())) continue;
+    records_.wanted.at(holder.key()).replaceable = holder.mod_revision();
+    const auto answer = lingering.find(holder.lease());
+    if (answer != lingering.end() && is_contested(holder))
+      offer(holder.key(), holder.value(), answer->second);
+  }
+  step();
 }
 
 void LeasedRecords::offer(const std::string& key, const std::string& their_value, bool lingering) {
@@ -464,6 +494,7 @@ void LeasedRecords::withdraw(UniqueFunction<void()> done) {
 }
 
 void LeasedRecords::send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error) {
+  if (error.ok()) timer_.arm(kWithdrawMs);
   if (writes.empty()) {
     if (!error.ok()) return finish_withdrawal(error);
     return caller_.call(client::kLeaseRevoke, client::revoke_request(records_.lease),

@@ -89,8 +89,8 @@ class LeasedRecords {
   void verify();
   bool verifying(const std::string& key) const;
 
-  // Once, and nothing after it. `done` comes from a later turn, when all is in order or kWithdrawMs
-  // have passed: then the keys stay until their lease ends.
+  // Once, and nothing after it. `done` comes from a later turn, when all is in order or a call has
+  // taken kWithdrawMs: then the keys stay until their lease ends.
   void withdraw(UniqueFunction<void()> done);
   // Makes no more calls and leaves the lease to expire. Only withdraw() may follow.
   void abandon();
@@ -114,7 +114,9 @@ class LeasedRecords {
   void retry_denied();
   void on_deleted(const Write& write, const Status& status);
   void offer(const std::string& key, const std::string& their_value, bool lingering);
-  void on_held(const std::string& key, const mvccpb::KeyValue& holder);
+  // `lingering` has the answer for each of the holders' leases that has been looked up.
+  void on_held(const std::vector<mvccpb::KeyValue>& holders,
+               const std::map<int64_t, bool>& lingering = {});
   bool audit();
   bool read_back();
   void on_read_back(const std::string& key, const std::string& value, int64_t lease);

@@ -7,6 +7,7 @@
 
 #include "common/base/version.h"
 #include "common/codec/crc32c.h"
+#include "etcd/client/requests.h"
 #include "etcd/services/live_record.h"
 #include "proxy/agent/declarations/record.h"
 #include "proxy/agent/registration/host_presence.h"
@@ -272,12 +273,18 @@ void LocalServices::on_taken(const std::string& key, const std::string& value, b
 
 void LocalServices::reclaim_names() {
   if (reclaimable_.empty()) return;
-  etcdserverpb::RangeRequest request;
-  request.set_key(reclaimable_.extract(reclaimable_.begin()).value());
-  const auto done = [this, key = request.key()](const Status& status, const auto& holder) {
-    if (status.ok() && holder.kvs().empty() && !withdrawn_ && moved_.contains(key) &&
-        records_.confirmed(moved_.at(key)) &&
-        instances_.at(key)->state() == Health::State::kHealthy && !instances_.at(key)->drained()) {
+  etcdserverpb::TxnRequest request;
+  while (!reclaimable_.empty() && request.success_size() < kMaxOperations) {
+    client::then_get(request, reclaimable_.extract(reclaimable_.begin()).value());
+  }
+  const auto done = [this, request](const Status&, const etcdserverpb::TxnResponse& holders) {
+    for (int i = 0; i < std::min(holders.responses_size(), request.success_size()); ++i) {
+      const std::string& key = request.success(i).request_range().key();
+      if (!holders.responses(i).response_range().kvs().empty() || withdrawn_ ||
+          !moved_.contains(key) || !records_.confirmed(moved_.at(key)) ||
+          instances_.at(key)->state() != Health::State::kHealthy || instances_.at(key)->drained()) {
+        continue;
+      }
       const std::string former = moved_.extract(key).mapped();
       publish(key);
       records_.erase(former);
@@ -285,7 +292,7 @@ void LocalServices::reclaim_names() {
     }
     reclaim_names();
   };
-  reclaim_caller_.call(client::kRange, request, done);
+  reclaim_caller_.call(client::kTxn, request, done);
 }
 
 // "debian-10-0-0-2". If the label is too long, the name is cut rather than the address.

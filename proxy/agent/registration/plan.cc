@@ -12,26 +12,22 @@ bool is_full(const TxnRequest& txn) {
   return txn.success_size() >= kMaxOperations || txn.ByteSizeLong() >= kBatchBytes;
 }
 
-Write claim_of(const std::string& key, const WantedRecord& wanted, int64_t lease) {
-  Write write{Write::Kind::kClaim, {{key, wanted.value}}};
-  client::if_modified_at(write.request, key, wanted.replaceable);
-  client::then_put(write.request, key, wanted.value, lease);
-  write.request.add_failure()->mutable_request_range()->set_key(key);
-  return write;
-}
-
 std::optional<Write> next_put(const Records& records) {
   Write write{Write::Kind::kPut};
   for (const auto& [key, wanted] : records.wanted) {
     const auto known = records.known.find(key);
     if (known != records.known.end() && known->second.value == wanted.value) continue;
     if (!wanted.denial.empty()) continue;
-    if ((wanted.claimed || wanted.alone) && !write.records.empty()) break;
-    if (wanted.claimed) return claim_of(key, wanted, records.lease);
-    if (records.is_presence(key)) {
-      if (records.presence->suspended()) continue;
-      records.presence->add_write(write.request, key, /*lease=*/0);
+    if (records.is_presence(key) && records.presence->suspended()) continue;
+    const Write::Kind kind = wanted.claimed ? Write::Kind::kClaim : Write::Kind::kPut;
+    if (!write.records.empty() && (wanted.alone || kind != write.kind)) continue;
+    write.kind = kind;
+    // Claims are not nested, because older releases of etcd check no permissions there.
+    if (wanted.claimed) {
+      client::if_modified_at(write.request, key, wanted.replaceable);
+      write.request.add_failure()->mutable_request_range()->set_key(key);
     }
+    if (records.is_presence(key)) records.presence->add_write(write.request, key, /*lease=*/0);
     client::then_put(write.request, key, wanted.value, records.lease)
         .set_prev_kv(records.is_presence(key));
     write.records.emplace_back(key, wanted.value);
@@ -51,19 +47,31 @@ TxnRequest deletion_of(const Records& records, const std::string& key, int64_t l
 }
 
 std::optional<Write> next_delete(const Records& records) {
+  Write write{Write::Kind::kDelete};
+  const auto add = [&write](const std::string& key) -> TxnRequest& {
+    write.records.emplace_back(key, "");
+    return *write.request.add_success()->mutable_request_txn();
+  };
   for (const auto& [key, known] : records.known) {
     if (records.wanted.contains(key) || known.adopted || known.denied) continue;
-    Write write{Write::Kind::kDelete, {{key, ""}}, deletion_of(records, key, records.lease)};
+    TxnRequest& deletion = add(key);
+    deletion = deletion_of(records, key, records.lease);
     if (known.drained) {
-      *write.request.add_failure()->mutable_request_txn() = deletion_of(records, key, /*lease=*/0);
+      *deletion.add_failure()->mutable_request_txn() = deletion_of(records, key, /*lease=*/0);
     }
-    return write;
+    if (records.delete_alone || is_full(write.request)) break;
   }
-  if (records.leftovers.empty()) return std::nullopt;
-  const auto& [key, value] = *records.leftovers.begin();
-  Write write{Write::Kind::kDeleteLeftover, {{key, ""}}};
-  client::if_has_value(write.request, key, value);
-  client::then_delete(write.request, key);
+  if (write.records.empty()) {
+    write.kind = Write::Kind::kDeleteLeftover;
+    for (const auto& [key, value] : records.leftovers) {
+      TxnRequest& deletion = add(key);
+      client::if_has_value(deletion, key, value);
+      client::then_delete(deletion, key);
+      if (records.delete_alone || is_full(write.request)) break;
+    }
+  }
+  if (write.records.empty()) return std::nullopt;
+  if (write.records.size() == 1) write.request = TxnRequest(write.request.success(0).request_txn());
   return write;
 }
 

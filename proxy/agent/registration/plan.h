@@ -1,11 +1,13 @@
 // The writes that turn the records which the cluster is known to have into the wanted ones. Pure.
 //
 //   wanted          known             write
-//   a value         none, or another  put it, in a batch
-//   a claimed one   the same          put it by itself, if the key is still as it was last seen
+//   a value         none, or another  put it
+//   a claimed one   the same          put it, if all keys of the batch are as they were last seen
 //   a denied one    any               nothing, so that it does not hold up the others
 //   none            any, not adopted  delete it, if it is still on our lease
 //   none            a leftover        delete it, if it still has that value
+//
+// Each write is a batch of records of one kind.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +29,7 @@ struct WantedRecord {
   std::string value;
   bool claimed = false;     // another host may hold the key
   int64_t replaceable = 0;  // the revision that a claim may overwrite; 0: the key must not exist
-  bool alone = false;       // a batch with it was denied
+  bool alone = false;       // a batch with it was refused
   std::string denial;       // why the members have denied it by itself
 };
 
@@ -46,6 +48,7 @@ struct Records {
   std::map<std::string, KnownRecord> known;
   std::map<std::string, std::string> leftovers;  // that an earlier process may have written
   const HostPresence* presence = nullptr;        // extends the writes of its key
+  bool delete_alone = false;                     // a batch of deletions was refused
 
   bool is_presence(const std::string& key) const {
     return presence != nullptr && presence->is_alive_key(key);

@@ -11,6 +11,7 @@
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
 #include "common/sim/executor.h"
+#include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::agent::testing {
@@ -92,6 +93,8 @@ class FakeCluster {
   bool denies = false;
   bool read_only = false;
   int renewals = 0;
+  int calls = 0;
+  int max_operations = 128;
   std::vector<std::string> deleted;  // keys, whyever they went
 
  private:
@@ -112,6 +115,7 @@ class FakeCluster {
     rpc::add_unary<Request, Response>(
         server_, service, method,
         [this, function](rpc::ServerCall&, const Request& request, Response& response) {
+          ++calls;
           if (away_) return unavailable("etcdserver: no leader");
           if (denies) return invalid_argument("etcdserver: user name is empty");
           expire();
@@ -130,6 +134,7 @@ class FakeCluster {
 
   Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
     ++(request.success(0).has_request_range() ? reads : writes);
+    if (request.success_size() > max_operations) return etcd::errors::kTooManyOps.status();
     if (read_only && !request.success(0).has_request_range()) {
       return Status(StatusCode::kPermissionDenied, "etcdserver: permission denied");
     }
@@ -164,6 +169,7 @@ class FakeCluster {
         const auto found = records_.find(operation.request_range().key());
         if (found == records_.end()) continue;
         mvccpb::KeyValue* const pair = range->add_kvs();
+        pair->set_key(found->first);
         pair->set_value(found->second.value);
         pair->set_lease(found->second.lease);
         pair->set_mod_revision(found->second.revision);

@@ -256,5 +256,70 @@ TEST_F(LeasedRecordsTest, AreReconciledAfterARestore) {
   EXPECT_EQ(cluster_.keys(), (Keys{{"a", "new"}}));
 }
 
+// Calls are made one at a time, so each is a round trip.
+class ManyRecords : public LeasedRecordsTest {
+ protected:
+  static constexpr size_t kCount = 200;
+
+  // Gives up the even keys if another host has them.
+  void claim_all(const std::string& value) {
+    cluster_.calls = 0;
+    for (size_t i = 0; i < kCount; ++i) {
+      records_->set(std::to_string(i), value, [this, i](const std::string&, bool) {
+        if (i % 2 == 0) records_->erase(std::to_string(i));
+      });
+    }
+    sim_.advance(10);
+  }
+  void drain_all() {
+    cluster_.calls = 0;
+    for (size_t i = 0; i < kCount; ++i) records_->erase_inherited(std::to_string(i), "1");
+    sim_.advance(10);
+    EXPECT_THAT(cluster_.keys(), IsEmpty());
+  }
+};
+
+TEST_F(ManyRecords, AreReclaimedAndDrainedInAFewRoundTrips) {
+  start();
+  claim_all("1");
+  ASSERT_TRUE(withdraw());
+  start();
+  claim_all("1");
+  EXPECT_LE(cluster_.calls, 9);
+  sim_.advance(60'000);
+  EXPECT_EQ(cluster_.keys().size(), kCount);
+  EXPECT_THAT(cluster_.deleted, IsEmpty());
+  drain_all();
+  EXPECT_LE(cluster_.calls, 5);
+}
+
+TEST_F(ManyRecords, OfACrashedProcessAreDrainedInAFewRoundTrips) {
+  start();
+  claim_all("1");
+  start();
+  drain_all();
+  EXPECT_LE(cluster_.calls, 5);
+}
+
+TEST_F(ManyRecords, AreEachOfferedBeforeTheyAreReplaced) {
+  start();
+  claim_all("theirs");
+  start();
+  claim_all("ours");
+  EXPECT_LE(cluster_.calls, 40);
+  ASSERT_EQ(cluster_.keys().size(), kCount);
+  for (const auto& [key, value] : cluster_.keys()) {
+    EXPECT_EQ(value, std::stoi(key) % 2 == 0 ? "theirs" : "ours") << key;
+  }
+}
+
+TEST_F(ManyRecords, AreWrittenSinglyIfBatchesAreRefused) {
+  cluster_.max_operations = 8;
+  start();
+  claim_all("1");
+  EXPECT_EQ(cluster_.keys().size(), kCount);
+  drain_all();
+}
+
 }  // namespace
 }  // namespace gatehouse::agent
