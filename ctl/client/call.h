@@ -22,6 +22,8 @@ struct CallPlan {
   std::optional<uint64_t> connect_ms;  // how long to wait for an endpoint; none: as timeout_ms
   std::string request;                 // of a unary call, which sends nothing else
   bool unary = false;
+  uint64_t max_silence_ms = 0;  // 0: no limit
+  size_t max_receive_bytes = SIZE_MAX;
 };
 
 class Call {

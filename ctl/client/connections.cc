@@ -107,8 +107,11 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     wire::CallOptions options;
     options.metadata = plan_.metadata;
     options.deadline_ms = deadline_ms_;
+    options.max_silence_ms = plan_.max_silence_ms;
+    options.max_receive_bytes = plan_.max_receive_bytes;
     if (loop_.options_.max_receive_bytes > 0) {
-      options.max_receive_bytes = static_cast<size_t>(loop_.options_.max_receive_bytes);
+      options.max_receive_bytes =
+          std::min(plan_.max_receive_bytes, static_cast<size_t>(loop_.options_.max_receive_bytes));
     }
     inner_ = loop_.endpoints_[endpoint_].channel->start(plan_.path, options, *this);
     if (plan_.unary) inner_->send(plan_.request);

@@ -26,6 +26,7 @@ Result<httpio::Response> http_get(const std::string& endpoint, const Credentials
 
 Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
                                   httpio::OneRequest::Content content) {
+  content.timeout_on_silence = true;
   net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
   dialing.timeout_ms = kHttpTimeoutMs;
   if (takes_tls(endpoint, tls)) {

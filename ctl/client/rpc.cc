@@ -140,14 +140,26 @@ class NetworkClient final : public Client {
     return token_;
   }
 
+  std::unique_ptr<Stream> start(const char* path, const google::protobuf::Message& request,
+                                size_t max_response_bytes) override {
+    CallPlan limited = unary_plan(path, std::nullopt, Wait::kUntilSilent);
+    limited.max_receive_bytes = max_response_bytes;
+    auto stream =
+        std::make_unique<NetworkStream>(*connections_, std::move(limited), max_request_bytes_);
+    if (stream->write(request)) stream->writes_done();
+    return stream;
+  }
+
  protected:
   Status call(const char* path, const google::protobuf::Message& request,
               google::protobuf::Message* response, Wait wait) override {
-    const Deadline deadline = deadline_of(wait);
+    Deadline deadline = deadline_of(wait);
     bool renewed = false;
     for (int attempt = 1;; ++attempt) {
-      const Status status = call_once(path, request, response, deadline);
+      const Status status = call_once(path, request, response, deadline, wait);
       if (status.ok()) return status;
+      // The time for retries begins when the transfer breaks off.
+      if (wait == Wait::kUntilSilent && attempt == 1) deadline = deadline_of(wait);
       if (is_stale_token(status.message()) && !std::exchange(renewed, true)) {
         if (!options_.user.empty()) GATEHOUSE_RETURN_IF_ERROR(authenticate());
         continue;
@@ -185,12 +197,20 @@ class NetworkClient final : public Client {
     return plan;
   }
 
-  Status call_once(const char* path, const google::protobuf::Message& request,
-                   google::protobuf::Message* response, Deadline deadline) {
-    CallPlan unary = plan(path, false, deadline);
-    unary.unary = true;
+  CallPlan unary_plan(const char* path, Deadline deadline, Wait wait) {
+    const uint64_t timeout_ms = milliseconds_of(options_.command_timeout);
+    CallPlan unary = plan(path, false, wait == Wait::kCommandTimeout ? deadline : Deadline());
     // Where an answer may take any time, a connection may not.
-    if (!deadline) unary.connect_ms = milliseconds_of(options_.command_timeout);
+    if (!unary.timeout_ms) unary.connect_ms = timeout_ms;
+    if (wait == Wait::kUntilSilent) unary.max_silence_ms = std::max<uint64_t>(timeout_ms, 1);
+    return unary;
+  }
+
+  Status call_once(const char* path, const google::protobuf::Message& request,
+                   google::protobuf::Message* response, Deadline deadline,
+                   Wait wait = Wait::kCommandTimeout) {
+    CallPlan unary = unary_plan(path, deadline, wait);
+    unary.unary = true;
     unary.request = wire::serialize_message(request);
     const Status size = wire::check_send_size(unary.request.size(), max_request_bytes_);
     if (!size.ok()) return translated(size);

@@ -44,7 +44,11 @@ using client::Method;
 
 // For an answer. A connection that a call needs is given up after the command timeout, whatever is
 // said here; a stream waits for one as long as it takes, and says for what.
-enum class Wait : uint8_t { kCommandTimeout, kForever };
+enum class Wait : uint8_t {
+  kCommandTimeout,
+  kUntilSilent,  // for a unary call that may be large: the command timeout limits only a pause
+  kForever,
+};
 
 using Deadline = std::optional<std::chrono::steady_clock::time_point>;
 
@@ -87,6 +91,10 @@ class Client {
                                Deadline deadline) {
     return open(method.path, needs_leader, deadline);
   }
+
+  // Sends a unary request, once and with Wait::kUntilSilent. The response is read from the stream.
+  virtual std::unique_ptr<Stream> start(const char* path, const google::protobuf::Message& request,
+                                        size_t max_response_bytes) = 0;
 
   // For long-running commands, after a call or stream ended with `status`. Returns true, after a
   // short pause and a new login if one is needed, when the caller should try again. Otherwise

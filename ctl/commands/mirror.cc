@@ -10,6 +10,7 @@
 #include "ctl/client/watcher.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
+#include "etcd/client/requests.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {
@@ -18,6 +19,7 @@ namespace {
 namespace pb = etcdserverpb;
 
 constexpr int64_t kPageKeys = 1000;
+constexpr size_t kCopyBatchBytes = size_t{256} << 10;
 constexpr std::chrono::seconds kTellEvery{30};
 
 Exit destination_tls(const Invocation& in, Credentials& tls) {
@@ -100,16 +102,10 @@ class Mirror {
     const auto started = [&request] { return request.revision() != 0; };
     while (true) {
       pb::RangeResponse page;
-      CTL_RETURN_IF_ERROR(source_.call_while(started, rpc::kRange, request, &page));
+      CTL_RETURN_IF_ERROR(
+          source_.call_while(started, rpc::kRange, request, &page, Wait::kUntilSilent));
       if (request.revision() == 0) request.set_revision(page.header().revision());
-      for (const mvccpb::KeyValue& pair : page.kvs()) {
-        pb::PutRequest put;
-        put.set_key(renamed(pair.key()));
-        put.set_value(pair.value());
-        pb::PutResponse response;
-        CTL_RETURN_IF_ERROR(write(rpc::kPut, put, &response));
-        ++keys_;
-      }
+      CTL_RETURN_IF_ERROR(copy(page, 0, page.kvs_size()));
       if (!page.more() || page.kvs().empty()) break;
       request.set_key(page.kvs().rbegin()->key() + std::string(1, '\0'));
     }
@@ -146,8 +142,31 @@ class Mirror {
   template <typename Request, typename Response>
   Status write(const Method<Request, Response>& method, const Request& request,
                Response* response) {
-    if (keys_ == 0) return destination_.call(method, request, response);
+    if (keys_ == 0) return destination_.call(method, request, response, Wait::kUntilSilent);
     return destination_.call_while([] { return true; }, method, request, response, Wait::kForever);
+  }
+
+  // Halves the range until the destination accepts it. A value at the size limit fits only a Put.
+  Status copy(const pb::RangeResponse& page, int first, int count) {
+    if (count == 0) return {};
+    size_t bytes = 0;
+    for (int i = first; i < first + count; ++i) bytes += page.kvs(i).ByteSizeLong();
+    if (count == 1 || (static_cast<uint64_t>(count) <= max_ops_ && bytes <= kCopyBatchBytes)) {
+      pb::TxnRequest txn;
+      for (int i = first; i < first + count; ++i) {
+        rpc::then_put(txn, renamed(page.kvs(i).key()), page.kvs(i).value(), /*lease=*/0);
+      }
+      pb::PutResponse put_response;
+      pb::TxnResponse txn_response;
+      Status status = count == 1 ? write(rpc::kPut, txn.success(0).request_put(), &put_response)
+                                 : write(rpc::kTxn, txn, &txn_response);
+      if (status.ok()) keys_ += static_cast<uint64_t>(count);
+      const bool refused = status.code() == StatusCode::kInvalidArgument ||
+                           status.message().find("larger than max") != std::string::npos;
+      if (count == 1 || !refused) return status;
+    }
+    GATEHOUSE_RETURN_IF_ERROR(copy(page, first, count / 2));
+    return copy(page, first + count / 2, count - count / 2);
   }
 
   std::string renamed(const std::string& key) const {

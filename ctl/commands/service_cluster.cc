@@ -37,7 +37,7 @@ Status read_service_keys(Client& client, const std::string& prefix, bool seriali
                          etcdserverpb::RangeResponse& response) {
   etcdserverpb::RangeRequest request = rpc::prefix_request(prefix);
   request.set_serializable(serializable);
-  return client.call(rpc::kRange, request, &response);
+  return client.call(rpc::kRange, request, &response, Wait::kUntilSilent);
 }
 
 // By the KV API, so that the endpoints may be any etcd.

@@ -47,7 +47,7 @@ std::vector<Expiry> host_expiries(Client& client) {
   etcdserverpb::RangeRequest request = rpc::prefix_request(etcd::ServiceKeys("/skydns").hosts());
   request.set_serializable(true);
   etcdserverpb::RangeResponse records;
-  if (!client.call(rpc::kRange, request, &records).ok()) return {};
+  if (!client.call(rpc::kRange, request, &records, Wait::kUntilSilent).ok()) return {};
   etcd::ServiceListing listing("/skydns", {});
   for (const auto& pair : records.kvs()) listing.add(pair.key(), pair.value());
   std::map<std::pair<std::string, int64_t>, std::vector<std::string>> groups;

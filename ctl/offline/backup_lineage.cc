@@ -47,12 +47,12 @@ Result<Agreement> compare_past_range(Client& client, const etcdserverpb::RangeRe
   bool compacted = false;
   const auto read = [&](etcdserverpb::RangeRequest request, etcdserverpb::RangeResponse& page) {
     if (!compacted) {
-      Status status = client.call(rpc::kRange, request, &page);
+      Status status = client.call(rpc::kRange, request, &page, Wait::kUntilSilent);
       compacted = etcd::errors::kCompacted.matches(status);
       if (!compacted) return status;
     }
     request.clear_revision();
-    return client.call(rpc::kRange, request, &page);
+    return client.call(rpc::kRange, request, &page, Wait::kUntilSilent);
   };
   const auto differs = [&backup](const mvccpb::KeyValue& pair) {
     return foreign_backup("the backup and this cluster disagree about the key " +

@@ -5,6 +5,7 @@
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
+#include "ctl/client/pipeline.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/offline/v2_tree.h"
@@ -22,7 +23,9 @@ namespace pb = etcdserverpb;
 class Import {
  public:
   // `client` is null for a dry run.
-  Import(Client* client, const std::string& prefix) : client_(client), layout_(prefix) {}
+  Import(Client* client, const std::string& prefix) : client_(client), layout_(prefix) {
+    if (client != nullptr) grants_.emplace(*client, rpc::kLeaseGrant);
+  }
 
   Exit add(const V2Tree::Node& directory, const std::string& path) {
     for (const auto& [name, node] : directory.children) {
@@ -40,8 +43,9 @@ class Import {
 
   Exit send() {
     if (txn_.success_size() == 0) return {};
+    CTL_RETURN_IF_ERROR(grants_->drain());
     pb::TxnResponse response;
-    const Status status = client_->call(rpc::kTxn, txn_, &response);
+    const Status status = client_->call(rpc::kTxn, txn_, &response, Wait::kUntilSilent);
     if (!status.ok()) {
       const std::string& key = txn_.success(0).request_txn().compare(0).key();
       return failed(status.with_context("the keys from " + key + " on"));
@@ -94,12 +98,12 @@ class Import {
     pb::LeaseGrantRequest request;
     request.set_id(*id);
     request.set_ttl((ends_ms - now_ms_) / 1000 + v2keys::kGraceSeconds);
-    pb::LeaseGrantResponse response;
-    const Status status = client_->call(rpc::kLeaseGrant, request, &response);
-    // Of an earlier run.
-    if (!status.ok() && status.message().find("lease already exists") == std::string::npos) {
-      return failed(status);
-    }
+    const auto granted = [](const Status& status, const pb::LeaseGrantResponse&) {
+      const bool of_earlier_run =
+          status.message().find("lease already exists") != std::string::npos;
+      return of_earlier_run ? Status() : status;
+    };
+    CTL_RETURN_IF_ERROR(grants_->add(std::move(request), granted));
     lease = *id;
     return {};
   }
@@ -107,6 +111,7 @@ class Import {
   Client* const client_;
   const v2keys::Layout layout_;
   const int64_t now_ms_ = v2keys::unix_ms();
+  std::optional<Pipeline<pb::LeaseGrantRequest, pb::LeaseGrantResponse>> grants_;  // for txn_
   pb::TxnRequest txn_;
   size_t bytes_ = 0;
   uint64_t files_ = 0;

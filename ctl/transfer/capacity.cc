@@ -76,7 +76,7 @@ Status CapacityCheck::check_request_size(Client& client) const {
       std::min(largest_put_bytes_, static_cast<size_t>(client.options().max_request_bytes)))
     return {};
   etcdserverpb::TxnResponse response;
-  const Status status = client.call(rpc::kTxn, probe, &response);
+  const Status status = client.call(rpc::kTxn, probe, &response, Wait::kUntilSilent);
   const std::string value =
       "the value of " + go_quote(largest_key_) + " (" + humanize_bytes(largest_put_bytes_) + ")";
   if (etcd::errors::kRequestTooLarge.matches(status) ||

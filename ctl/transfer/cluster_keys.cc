@@ -61,7 +61,8 @@ Status explain_read(const Status& status, int64_t revision, const char* if_compa
 KeyCursor::ReadPage read_from_cluster(Client& client, const char* if_compacted) {
   return [&client, if_compacted](const etcdserverpb::RangeRequest& request,
                                  etcdserverpb::RangeResponse& page) {
-    return explain_read(client.call(rpc::kRange, request, &page), request.revision(), if_compacted);
+    return explain_read(client.call(rpc::kRange, request, &page, Wait::kUntilSilent),
+                        request.revision(), if_compacted);
   };
 }
 

@@ -9,6 +9,7 @@
 #include "common/codec/crc32c.h"
 #include "common/env/file_error.h"
 #include "ctl/cli/progress.h"
+#include "ctl/client/pipeline.h"
 #include "ctl/client/rpc.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "ctl/transfer/commands.h"
@@ -142,12 +143,14 @@ class Import {
     });
   }
 
+  ProgressBar progress_of_pass() const {
+    return {passes_ == kWritingPass ? "importing" : "comparing", keys_, "keys",
+            ProgressBar::kAlsoInLogs};
+  }
+
   Status for_each_wanted(const std::function<Status(Pair&)>& take) {
-    ProgressBar bar(passes_ == kWritingPass ? "importing" : "comparing", keys_, "keys",
-                    ProgressBar::kAlsoInLogs);
     return entries_.for_each([&](FileEntry entry) {
       if (!entry.key.starts_with(source_)) return Status();
-      bar.add(1);
       Pair pair;
       pair.set_key(moved(entry.key));
       pair.set_value(std::move(entry.value));
@@ -191,8 +194,13 @@ class Import {
       return Status();
     };
     KeyCursor existing(read_from_cluster(client_, kCompactedBaseAdvice), range, base);
-    GATEHOUSE_RETURN_IF_ERROR(for_each_wanted(
-        [&](const Pair& wanted) { return compare_through(&wanted, existing, unless_leased); }));
+    {
+      ProgressBar bar = progress_of_pass();
+      GATEHOUSE_RETURN_IF_ERROR(for_each_wanted([&](const Pair& wanted) {
+        bar.add(1);
+        return compare_through(&wanted, existing, unless_leased);
+      }));
+    }
     const ProgressBar bar("pruning", 0, "", ProgressBar::kAlsoInLogs);
     GATEHOUSE_RETURN_IF_ERROR(compare_through(nullptr, existing, unless_leased));
     if (passes_ > 1) return {};
@@ -207,25 +215,47 @@ class Import {
   Status compare_keys(int64_t base, const ComparePair& compare) {
     std::vector<Pair> batch;
     size_t bytes = 0;
+    ProgressBar bar = progress_of_pass();
+    Pipeline lookups(client_, rpc::kTxn);
+    const auto look_up = [&] {
+      etcdserverpb::TxnRequest request = lookup_of(batch, base);
+      return lookups.add(std::move(request),
+                         [&, sent = std::exchange(batch, {})](
+                             const Status& status, const etcdserverpb::TxnResponse& response) {
+                           bar.add(sent.size());
+                           return on_lookup(sent, base, compare, status, response);
+                         });
+    };
     GATEHOUSE_RETURN_IF_ERROR(for_each_wanted([&](Pair& wanted) {
       bytes += wanted.key().size() + wanted.value().size();
       batch.push_back(std::move(wanted));
       if (batch.size() < kLookupKeys && bytes < kLookupBytes) return Status();
       bytes = 0;
-      return compare_batch(std::exchange(batch, {}), base, compare);
+      return look_up();
     }));
-    return batch.empty() ? Status() : compare_batch(batch, base, compare);
+    if (!batch.empty()) GATEHOUSE_RETURN_IF_ERROR(look_up());
+    return lookups.drain();
   }
 
-  Status compare_batch(std::span<const Pair> batch, int64_t base, const ComparePair& compare) {
+  static etcdserverpb::TxnRequest lookup_of(std::span<const Pair> batch, int64_t base) {
     etcdserverpb::TxnRequest request;
     for (const Pair& wanted : batch) {
       etcdserverpb::RangeRequest& get = *request.add_success()->mutable_request_range();
       get.set_key(wanted.key());
       get.set_revision(base);
     }
+    return request;
+  }
+
+  Status compare_batch(std::span<const Pair> batch, int64_t base, const ComparePair& compare) {
     etcdserverpb::TxnResponse response;
-    const Status status = client_.call(rpc::kTxn, request, &response);
+    const Status status =
+        client_.call(rpc::kTxn, lookup_of(batch, base), &response, Wait::kUntilSilent);
+    return on_lookup(batch, base, compare, status, response);
+  }
+
+  Status on_lookup(std::span<const Pair> batch, int64_t base, const ComparePair& compare,
+                   const Status& status, const etcdserverpb::TxnResponse& response) {
     // Splitting also finds the key that the user may not read.
     if (batch.size() > 1 && (etcd::errors::kTooManyOps.matches(status) ||
                              etcd::errors::kRequestTooLarge.matches(status) ||

@@ -5,6 +5,7 @@
 #include <span>
 #include <unordered_map>
 
+#include "ctl/client/pipeline.h"
 #include "ctl/client/rpc.h"
 #include "ctl/transfer/capacity.h"
 #include "ctl/transfer/value_text.h"
@@ -28,8 +29,10 @@ class Planner {
 
   Status process(const ListPairs& pairs) {
     GATEHOUSE_RETURN_IF_ERROR(
-        pairs([this](const Pair* wanted, const Pair* base) { return compare(wanted, base); }));
+        pairs([this](const Pair* wanted, const Pair* base) { return take(wanted, base); }));
+    GATEHOUSE_RETURN_IF_ERROR(compare_deferred());
     GATEHOUSE_RETURN_IF_ERROR(flush());
+    GATEHOUSE_RETURN_IF_ERROR(rehearsals_.drain());
     if (applies_) return {};
     Status status = capacity_.check_request_size(client_);
     if (status.ok()) status = capacity_.check_quota(client_);
@@ -89,6 +92,10 @@ class Planner {
   static constexpr size_t kBatchBytes = size_t{256} << 10;
   static constexpr size_t kShownValueBytes = 48;
 
+  static bool have_same_contents(const Pair& a, const Pair& b) {
+    return a.value() == b.value() && a.lease() == b.lease();
+  }
+
   struct Change {
     std::string key;
     std::optional<Pair> wanted;  // none: delete the key
@@ -97,7 +104,7 @@ class Planner {
 
     bool is_satisfied_by(const Pair* pair) const {
       if (!wanted || pair == nullptr) return !wanted && pair == nullptr;
-      return wanted->value() == pair->value() && wanted->lease() == pair->lease();
+      return have_same_contents(*wanted, *pair);
     }
   };
 
@@ -130,18 +137,38 @@ class Planner {
     return text;
   }
 
-  // One of the two may be null.
+  // A key waits for the lookup of its lease, and the following keys wait to keep the order.
+  Status take(const Pair* wanted, const Pair* base) {
+    if (wanted != nullptr && base != nullptr && have_same_contents(*wanted, *base)) return {};
+    if (wanted != nullptr && wanted->lease() != 0 && leases_.try_emplace(wanted->lease()).second) {
+      GATEHOUSE_RETURN_IF_ERROR(look_up_lease(wanted->lease()));
+    } else if (deferred_.empty()) {
+      return compare(wanted, base);
+    }
+    auto& copies = deferred_.emplace_back();
+    if (wanted != nullptr) deferred_bytes_ += copies.first.emplace(*wanted).ByteSizeLong();
+    if (base != nullptr) deferred_bytes_ += copies.second.emplace(*base).ByteSizeLong();
+    return deferred_.size() < kBatchKeys && deferred_bytes_ < kBatchBytes ? Status()
+                                                                          : compare_deferred();
+  }
+
+  Status compare_deferred() {
+    GATEHOUSE_RETURN_IF_ERROR(lease_lookups_.drain());
+    deferred_bytes_ = 0;
+    for (const auto& [wanted, base] : std::exchange(deferred_, {})) {
+      GATEHOUSE_RETURN_IF_ERROR(compare(wanted ? &*wanted : nullptr, base ? &*base : nullptr));
+    }
+    return {};
+  }
+
+  // The two differ, and one of them may be null.
   Status compare(const Pair* wanted, const Pair* base) {
     Change change;
     change.key = (wanted != nullptr ? wanted : base)->key();
     if (wanted != nullptr) change.wanted = *wanted;
     if (base != nullptr) change.mod_revision = base->mod_revision();
-    if (change.is_satisfied_by(base)) return {};
-    if (wanted != nullptr && wanted->lease() != 0) {
-      const Result<bool> exists = lease_exists(wanted->lease());
-      GATEHOUSE_RETURN_IF_ERROR(exists.status());
-      if (!*exists && (!detach_or_skip(change) || change.is_satisfied_by(base))) return {};
-    }
+    const bool expired = wanted != nullptr && wanted->lease() != 0 && !leases_.at(wanted->lease());
+    if (expired && (!detach_or_skip(change) || change.is_satisfied_by(base))) return {};
     // Recreating a released lock on its former holder's lease is as harmful as deleting a held one.
     if ((base != nullptr && base->lease() != 0) || (change.wanted && change.wanted->lease() != 0)) {
       ++leased_;
@@ -172,15 +199,14 @@ class Planner {
     return {};
   }
 
-  Result<bool> lease_exists(int64_t id) {
-    if (!leases_.contains(id)) {
-      etcdserverpb::LeaseTimeToLiveRequest request;
-      request.set_id(id);
-      etcdserverpb::LeaseTimeToLiveResponse response;
-      GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kLeaseTimeToLive, request, &response));
-      leases_[id] = response.ttl() >= 0;
-    }
-    return leases_[id];
+  Status look_up_lease(int64_t id) {
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(id);
+    return lease_lookups_.add(std::move(request),
+                              [this, id](const Status& status, const auto& lease) {
+                                leases_[id] = lease.ttl() >= 0;
+                                return status;
+                              });
   }
 
   // A lock or a registration that came back without its lease would never go away. Returns whether
@@ -199,7 +225,8 @@ class Planner {
     if (!applies_ && !rehearses_ && !in_.flags.given("if-unchanged-since")) {
       report(batch_);
     } else if (!batch_.empty()) {
-      GATEHOUSE_RETURN_IF_ERROR(commit(batch_));
+      // Writes are not pipelined, so that none follows one that has failed.
+      GATEHOUSE_RETURN_IF_ERROR(rehearses_ ? rehearse(std::exchange(batch_, {})) : commit(batch_));
     }
     batch_.clear();
     batch_bytes_ = 0;
@@ -245,7 +272,7 @@ class Planner {
                Response* response) {
     CHECK(applies_);
     state_.touch();
-    Status status = client_.call(method, request, response);
+    Status status = client_.call(method, request, response, Wait::kUntilSilent);
     const bool refused = status.code() == StatusCode::kPermissionDenied ||
                          status.code() == StatusCode::kInvalidArgument;
     may_have_written_ = may_have_written_ || !refused;
@@ -254,13 +281,28 @@ class Planner {
     return status;
   }
 
+  Status rehearse(std::vector<Change> changes) {
+    etcdserverpb::TxnRequest txn = transaction(changes);
+    txn.clear_success();
+    // A copy leaves behind the values, which a cleared message keeps allocated.
+    return rehearsals_.add(
+        txn, [this, sent = std::move(changes)](const Status& status, const auto& response) mutable {
+          return on_committed(sent, status, response);
+        });
+  }
+
   Status commit(std::span<Change> changes) {
     etcdserverpb::TxnResponse response;
     etcdserverpb::TxnRequest txn = transaction(changes);
     // A preview from an earlier base runs only the comparisons, to show what would be skipped.
     if (!applies_) txn.clear_success();
-    const Status status =
-        applies_ ? write(rpc::kTxn, txn, &response) : client_.call(rpc::kTxn, txn, &response);
+    const Status status = applies_ ? write(rpc::kTxn, txn, &response)
+                                   : client_.call(rpc::kTxn, txn, &response, Wait::kUntilSilent);
+    return on_committed(changes, status, response);
+  }
+
+  Status on_committed(std::span<Change> changes, const Status& status,
+                      const etcdserverpb::TxnResponse& response) {
     if (status.ok()) {
       if (!response.succeeded()) return commit_unchanged(changes, response);
       report(changes);
@@ -311,7 +353,7 @@ class Planner {
     request.set_key(key);
     request.set_revision(revision);
     etcdserverpb::RangeResponse response;
-    GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kRange, request, &response));
+    GATEHOUSE_RETURN_IF_ERROR(client_.call(rpc::kRange, request, &response, Wait::kUntilSilent));
     return response.kvs().empty() ? Pair() : response.kvs(0);
   }
 
@@ -355,7 +397,12 @@ class Planner {
   const bool rehearses_;
   const bool hides_values_;
   CapacityCheck capacity_;
-  std::unordered_map<int64_t, bool> leases_;
+  std::unordered_map<int64_t, bool> leases_;  // whether each exists
+  Pipeline<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>
+      lease_lookups_{client_, rpc::kLeaseTimeToLive};
+  std::vector<std::pair<std::optional<Pair>, std::optional<Pair>>> deferred_;  // wanted and base
+  size_t deferred_bytes_ = 0;
+  Pipeline<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse> rehearsals_{client_, rpc::kTxn};
   std::vector<Change> batch_;
   size_t batch_bytes_ = 0;
   bool may_have_written_ = false;

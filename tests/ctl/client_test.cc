@@ -7,6 +7,7 @@
 #include <chrono>
 
 #include "common/rpc/typed.h"
+#include "ctl/client/pipeline.h"
 #include "ctl/client/rpc.h"
 #include "tests/common/rpc/sockets.h"
 
@@ -132,6 +133,38 @@ TEST(ClientTest, RequestsHaveABound) {
   const auto stream = client->open(rpc::kRange);
   EXPECT_FALSE(stream->write(request));
   EXPECT_EQ(stream->finish(), status);
+}
+
+TEST(ClientTest, APipelineIsBoundedAndKeepsTheOrder) {
+  using Ranges = Pipeline<pb::RangeRequest, pb::RangeResponse>;
+  constexpr int64_t kCalls = 50;
+  std::atomic<int64_t> received{0};
+  SocketServer server;
+  gatehouse::rpc::add_unary<pb::RangeRequest, pb::RangeResponse>(
+      server.server, "etcdserverpb.KV", "Range",
+      [&](ServerCall&, const pb::RangeRequest& request, pb::RangeResponse& response) {
+        response.set_count(request.limit());
+        if (request.limit() == 20)
+          response.add_kvs()->mutable_value()->resize(Ranges::kMaxResponseBytes);
+        return ++received == 3 ? unavailable("etcdserver: leader changed") : Status();
+      });
+  server.listen();
+  const auto client = client_of(options_for({server.address()}));
+  Ranges ranges(*client, rpc::kRange);
+  int64_t finished = 0;
+  const auto done = [&](const Status& status, const pb::RangeResponse& response) {
+    EXPECT_EQ(response.count(), ++finished);
+    return status;
+  };
+  for (int64_t i = 1; i <= kCalls; ++i) {
+    pb::RangeRequest request;
+    request.set_limit(i);
+    ASSERT_EQ(ranges.add(request, done), Status());
+    EXPECT_EQ(i - finished, std::min<int64_t>(i, Ranges::kMaxCalls));
+  }
+  EXPECT_EQ(ranges.drain(), Status());
+  EXPECT_EQ(finished, kCalls);
+  EXPECT_EQ(received, kCalls + 2) << "the failed call and the large one are repeated";
 }
 
 }  // namespace
