@@ -120,6 +120,8 @@ class Subchannel final : public CallTarget {
   size_t end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms = 0);
   // See httpio::ClientConnection::uploading().
   bool uploading() const;
+  // See HttpCall::Owner::congested().
+  bool congested(uint64_t waited_ms) const;
 
   ChannelState state() const;
   // Whether a verified connection is ready. Unlike state(), this changes before a lost

@@ -192,6 +192,7 @@ TEST_F(ByUse, MembersThatDoNotStreamRangesGetNoStreamsFromThis) {
        {std::pair("3.6.5", StatusCode::kUnimplemented), std::pair("3.7.1", StatusCode::kOk)}) {
     SCOPED_TRACE(version);
     member.version = version;
+    rig.sim.advance(2500);  // for the next status probe
     member.put("/a/k", "v");
     EXPECT_EQ(stream(), StatusCode::kUnimplemented);  // this member has none, whatever its version
     read_much("/a/k");
