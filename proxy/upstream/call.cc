@@ -221,6 +221,7 @@ void Call::on_finish(const rpc::CallResult& result) {
     kept.executed = rpc::Executed::kNo;
   }
   if (safe_to_repeat(kept) && hold()) return;
+  if (token_may_be_too_new(kept) && repeat(/*usable_only=*/true)) return;
   // That is no sign of overload, so it needs no budget, and the same endpoint may serve it.
   if (crossed_goaway(kept) && may_repeat(kept)) {
     upstream_.metrics_.retries.add();
@@ -240,11 +241,19 @@ bool Call::other_endpoint_may_vote() const {
   });
 }
 
-bool Call::repeat() {
+// etcd can refuse a simple token that another member has just issued. A client of that one member
+// would not notice.
+bool Call::token_may_be_too_new(const rpc::CallResult& result) const {
+  return etcd::errors::kInvalidToken.matches(result.status) && repeatable_ &&
+         endpoint_->history().id() == 0 && !TokenRefresher::simple_token(options_.metadata).empty();
+}
+
+bool Call::repeat(bool usable_only) {
   tried_.push_back(endpoint_);
   Endpoint* const next = upstream_.pick(kind_, for_leader_, tried_);
-  if (next != nullptr) start_attempt(*next);
-  return next != nullptr;
+  if (next == nullptr || (usable_only && next->rank() > Endpoint::Rank::kRecovering)) return false;
+  start_attempt(*next);
+  return true;
 }
 
 bool Call::safe_to_repeat(const rpc::CallResult& result) const {

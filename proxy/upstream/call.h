@@ -85,9 +85,10 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   bool other_endpoint_may_vote() const;
   bool safe_to_repeat(const rpc::CallResult& result) const;
   bool may_repeat(const rpc::CallResult& result) const;
+  bool token_may_be_too_new(const rpc::CallResult& result) const;
   bool spend_retry();
   // Starts an attempt at another member; false if there is none.
-  bool repeat();
+  bool repeat(bool usable_only = false);
   void answered();
   bool is_write() const { return !kind_.stream && kind_.repeat == Repeat::kNever; }
 

@@ -78,6 +78,7 @@ struct Cluster {
         [this, address](rpc::ServerCall&, const etcdserverpb::PutRequest&,
                         etcdserverpb::PutResponse& response) {
           if (learners.contains(address)) return etcd::errors::kNotForLearner.status();
+          if (without_token.contains(address)) return etcd::errors::kInvalidToken.status();
           response.mutable_header()->set_revision(++revision);
           ++puts[address];
           return Status();
@@ -151,6 +152,7 @@ struct Cluster {
   std::set<std::string> failing;  // their ranges end with Internal
   std::string without_leader;
   std::set<std::string> learners;
+  std::set<std::string> without_token;        // they refuse puts
   std::map<std::string, std::string> errors;  // in Status
   std::map<std::string, rpc::Metadata> status_metadata;
   std::map<std::string, uint64_t> cluster_ids;

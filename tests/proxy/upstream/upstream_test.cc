@@ -296,6 +296,22 @@ TEST(Upstream, AllCallsLeaveAMemberThatDoesNotAnswer) {
   EXPECT_EQ(finished(streams), 1);
 }
 
+TEST(SimpleToken, IsRefusedOnlyIfNoEtcdMemberKnowsIt) {
+  Cluster cluster;
+  for (const std::string& member : kMembers) {
+    cluster.without_token.insert(member);
+    Recorder put;
+    cluster.begin(put, kWrite, "/etcdserverpb.KV/Put",
+                  {.metadata = {{"token", "abcdefghijklmnop.7"}}});
+    put.call->send("");
+    put.call->half_close();
+    cluster.rig.sim.run_until_idle();
+    EXPECT_EQ(put.code(),
+              member == kMembers.back() ? StatusCode::kUnauthenticated : StatusCode::kOk);
+  }
+  EXPECT_EQ(cluster.revision, 2);
+}
+
 TEST(MemberSync, TakesTheClientUrlsOfTheVotingMembers) {
   Cluster cluster;
   for (const char* url : {"m3:1", "m2:1"}) {
