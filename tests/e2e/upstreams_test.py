@@ -60,7 +60,7 @@ class Upstreams(support.Case):
         member.kill()
         for proxy in (waiting, failing):
             self.assert_logs(proxy, "cannot connect to a member")
-        with self.assertRaisesRegex(grpc.RpcError, "connection refused"):
+        with self.assertRaisesRegex(grpc.RpcError, "UNAVAILABLE"):
             self.client(failing).put("k", "v")
         command = [cluster.GATEHOUSECTL, "--endpoints", waiting.endpoint, "--command-timeout=1m", "put", "k", "v"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as put:
