@@ -54,7 +54,7 @@ STAGES = {
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
-        r"cluster/(encodings|history_mixed)", r"clients/scenarios-brief", r"network/brief", r".*-go",
+        r"cluster/(encodings|history_mixed)", r"clients/(scenarios|comparison)-brief", r"network/brief", r".*-go",
     ), packages=("clients", "node", "network"), needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER), jobs_per_core=2),
     "proxy": Stage("the proxy's mirrors, faults and balancing, the gateway, and the dashboards' rules and queries", (
         r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|proxy_faults|balancing|gateway|watch_contract)",
@@ -77,8 +77,8 @@ STAGES = {
         r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
     ), packages=("clients", "node"), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
-    "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers",
-                     (r"clients/(scenarios|endurance)",), packages=("clients", "node"), needs=DRIVERS),
+    "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers; proxied against direct clients",
+                     (r"clients/(scenarios|endurance|comparison|apiserver)",), packages=("clients", "node"), needs=(ETCD_37, *DRIVERS)),
     "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls, delay and failing hosts, in network namespaces",
                      (r"network/.*",), packages=("network",), needs=(ETCD_37,)),
     "compatibility": Stage("tests that run an earlier release or its end-to-end tests", (
@@ -113,7 +113,7 @@ CI_STAGES = ("default", "lint", "heavy", "etcd", "proxy", "releases", "asan")
 # earlier run in the same directory.
 LONG = (r"lint/tidy|asan/cluster|tsan/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
         r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
-        r"e2e/proxy_faults|dashboards/overview(-mbedtls)?")
+        r"e2e/proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief")
 
 # Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
 WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impaired_members|in_place|local_services|mirror_auth|"
