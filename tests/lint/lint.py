@@ -21,7 +21,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 
-from tidy_cache import TidyCache
+from pass_cache import PassCache
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The lines of the latest release have passed. This baseline moves only with a release.
@@ -155,7 +155,7 @@ def tidy(build: pathlib.Path) -> int:
     """Sources that one unit has together are looked at together."""
     program = tool("clang-tidy", CLANG_TIDY)
     lines = new_lines(RELEASE)
-    sources, commands, cache = sources_by_unit(build), clang_commands(build), TidyCache(program, ROOT)
+    sources, commands, cache = sources_by_unit(build), clang_commands(build), PassCache(program, ROOT)
     database = build / "tidy/compile_commands.json"
     database.parent.mkdir(exist_ok=True)
     database.write_text(json.dumps([entry for unit in sources for entry in commands[unit]]))

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Iterable
 
 
-class TidyCache:
+class PassCache:
     def __init__(self, program: str, root: pathlib.Path) -> None:
         self.root = root
         self.directory = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "gatehouse/clang-tidy")
