@@ -151,11 +151,9 @@ endfunction()
 
 # gatehouse_fuzz(name SOURCES ... DEPS ... CORPUS dir SECONDS n OPTIONS ...): a libFuzzer target, run by CTest in the
 # fuzz preset. Seeds live in CORPUS and are read, never written; what a run finds goes to the build directory.
+# Other presets cannot link it. They declare it so that lint/clang finds its compile commands.
 function(gatehouse_fuzz name)
   cmake_parse_arguments(arg "" "CORPUS;SECONDS" "SOURCES;DEPS;OPTIONS" ${ARGN})
-  if(NOT GATEHOUSE_FUZZ)
-    return()
-  endif()
   if(NOT arg_SECONDS)
     set(arg_SECONDS 15)
   endif()
@@ -168,6 +166,10 @@ function(gatehouse_fuzz name)
     add_custom_target(fuzz-targets)
   endif()
   add_dependencies(fuzz-targets ${name})
+  if(NOT GATEHOUSE_FUZZ)
+    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+    return()
+  endif()
   set(work ${CMAKE_BINARY_DIR}/fuzz/${name})
   file(MAKE_DIRECTORY ${work})
   add_test(NAME fuzz/${name}

@@ -24,8 +24,3 @@ add_subdirectory(membership)
 add_subdirectory(key_file)
 add_subdirectory(key_space)
 add_subdirectory(v2keys)
-
-# This is the build by clang, which checks GUARDED_BY. These have mutexes, and no fuzz target links them.
-if(GATEHOUSE_FUZZ)
-  add_dependencies(fuzz-targets proxy_identity proxy_limits)
-endif()

@@ -15,7 +15,7 @@ test_packages=(
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
 optional_test_packages=(python3-grpcio python3-etcd3 python3-pip)
-lint_packages=(clang-format-14 clang-tidy-22 shellcheck)
+lint_packages=(clang-14 clang-format-14 clang-tidy-22 shellcheck)
 fuzz_packages=(clang-14 libclang-rt-14-dev)
 browser_packages=(chromium)
 network_packages=(nftables)

@@ -3,19 +3,24 @@
 
     lint.py format       C++, by clang-format
     lint.py tidy         C++, by clang-tidy
+    lint.py clang        all of the product and the fuzz targets, by clang -fsyntax-only
     lint.py python       Python, by ruff and mypy
     lint.py javascript   JavaScript, by ESLint
     lint.py shell        shell scripts, by shellcheck
     lint.py includes     the direction of includes between directories, in the whole tree
+
+GATEHOUSE_LINT_DIRECTORIES (colon-separated) limits tidy and clang to the units that read a file in one of these directories.
 """
 
 import argparse
 import concurrent.futures
+import dataclasses
 import functools
 import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -27,6 +32,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The lines of the latest release have passed. This baseline moves only with a release.
 RELEASE = (ROOT / "tests/lib/latest_release").read_text(encoding="utf-8").strip()
 BEFORE_LINTERS = "ea38c88"  # 0.1.0; its files are not required to pass as a whole
+CLANG = 14  # the oldest supported version, which also builds the fuzz targets
 CLANG_FORMAT = 14  # other versions lay out code differently
 CLANG_TIDY = 22  # skips the system headers, which took older versions three quarters of their time
 SKIPPED = 77
@@ -115,20 +121,22 @@ def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
     return found
 
 
-def clang_commands(build: pathlib.Path) -> dict[pathlib.Path, list[dict[str, str]]]:
+def clang_commands(build: pathlib.Path, flags: str) -> dict[pathlib.Path, list[dict[str, str]]]:
     """Each unit's entries in the compilation database, adapted to Clang."""
     commands: dict[pathlib.Path, list[dict[str, str]]] = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
         # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
         entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess| --record-gcc-switches", "", entry["command"])
         entry["command"] = re.sub(r" -f(no-exceptions|\w+-sections)", "", entry["command"])  # not every build has these
-        entry["command"] += " -Wno-error -Wno-unknown-warning-option -Qunused-arguments -D__clang_analyzer__"
+        entry["command"] += f" -Wno-unknown-warning-option -Qunused-arguments {flags}"
         commands.setdefault(pathlib.Path(entry["directory"], entry["file"]), []).append(entry)
     return commands
 
 
-def files_by_unit(database: pathlib.Path) -> dict[pathlib.Path, set[pathlib.Path]]:
-    """Every file that a unit reads, including system headers. Omits the units that cannot be preprocessed."""
+def files_by_unit(database: pathlib.Path, entries: list[dict[str, str]]) -> dict[pathlib.Path, set[pathlib.Path]]:
+    """Writes the database, and returns every file that a unit reads. Omits the units that cannot be preprocessed."""
+    database.parent.mkdir(exist_ok=True)
+    database.write_text(json.dumps(entries))
     done = subprocess.run([tool("clang-scan-deps", CLANG_TIDY), f"--compilation-database={database}"],
                           capture_output=True, text=True, check=False)
     found: dict[pathlib.Path, set[pathlib.Path]] = {}
@@ -151,36 +159,69 @@ def units_to_check(names: set[str], sources: dict[pathlib.Path, set[str]],
     return chosen
 
 
+@dataclasses.dataclass
+class Check:
+    """One run of a tool on one unit."""
+
+    arguments: list[str]
+    files: set[pathlib.Path]  # that it reads; empty if unknown
+    other_inputs: Sequence[str] = ()
+
+
+def run_checks(program: str, checks: list[Check]) -> int:
+    """Runs the checks that have not passed with the same inputs before."""
+    cache = PassCache(program, ROOT)
+    if names := os.environ.get("GATEHOUSE_LINT_DIRECTORIES"):
+        directories = {ROOT / name for name in names.split(":")}
+        checks = [check for check in checks if not check.files or any(file.parent in directories for file in check.files)]
+
+    def run(check: Check) -> str:
+        inputs = ([*check.arguments, *check.other_inputs], check.files)
+        entry = cache.entry(*inputs)
+        if entry.exists():
+            return "cached"
+        done = subprocess.run([program, *check.arguments], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            print(done.stdout or done.stderr, end="", flush=True)
+            return "failed"
+        if check.files and cache.entry(*inputs) == entry:  # no file was edited meanwhile
+            entry.touch()
+        return "passed"
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        results = list(pool.map(run, checks))
+    print(f"Units: {len(results) - results.count('cached')} checked, {results.count('cached')} cached")
+    return 1 if "failed" in results else 0
+
+
 def tidy(build: pathlib.Path) -> int:
     """Sources that one unit has together are looked at together."""
     program = tool("clang-tidy", CLANG_TIDY)
     lines = new_lines(RELEASE)
-    sources, commands, cache = sources_by_unit(build), clang_commands(build), PassCache(program, ROOT)
+    sources, commands = sources_by_unit(build), clang_commands(build, "-Wno-error -D__clang_analyzer__")
     database = build / "tidy/compile_commands.json"
-    database.parent.mkdir(exist_ok=True)
-    database.write_text(json.dumps([entry for unit in sources for entry in commands[unit]]))
-    files = files_by_unit(database)
+    files = files_by_unit(database, [entry for unit in sources for entry in commands[unit]])
 
-    def check(unit: pathlib.Path) -> str:
+    def check(unit: pathlib.Path) -> Check:
         # The filter is part of the cache key, so it names only the files that this unit reads.
         only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()
                            if unit not in files or ROOT / name in files[unit]] or [{"name": "no new lines"}], separators=(",", ":"))
         arguments = ["-p", str(database.parent), "--quiet", f"--line-filter={only}", "--warnings-as-errors=*", str(unit)]
-        inputs = ([*arguments, *(each["command"] for each in commands[unit])], files.get(unit, set()))
-        entry = cache.entry(*inputs)
-        if entry.exists():
-            return "cached"
-        done = subprocess.run([program, *arguments], capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            print(done.stdout or done.stderr, end="", flush=True)
-            return "failed"
-        if unit in files and cache.entry(*inputs) == entry:  # no file was edited meanwhile
-            entry.touch()
-        return "passed"
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(check, units_to_check(set(lines), sources, files)))
-    print(f"Units: {len(results) - results.count('cached')} checked, {results.count('cached')} cached")
-    return 1 if "failed" in results else 0
+        return Check(arguments, files.get(unit, set()), [each["command"] for each in commands[unit]])
+    return run_checks(program, list(map(check, units_to_check(set(lines), sources, files))))
+
+
+def clang(build: pathlib.Path) -> int:
+    """Checks the product, the fuzz targets and the test libraries that they link. Generates no code."""
+    program = tool("clang++", CLANG)
+    inputs = subprocess.check_output(["ninja", "-C", build, "-t", "inputs", "fuzz-targets"], text=True)
+    fuzzed = {build / name for name in shlex.split(inputs)}
+    # Clang 14 refuses GCC's -ftrivial-auto-var-init=zero.
+    commands = clang_commands(build, "-fsyntax-only -Wthread-safety -ftrivial-auto-var-init=uninitialized")
+    entries = {unit: commands[unit][0] for unit, names in sources_by_unit(build).items()
+               if unit.suffix == ".cc" and (unit in fuzzed or not any(name.startswith("tests/") for name in names))}
+    files = files_by_unit(build / "clang/compile_commands.json", list(entries.values()))
+    return run_checks(program, [Check(shlex.split(entry["command"])[1:], files.get(unit, set()))
+                                for unit, entry in entries.items()])
 
 
 def wrong_includes() -> list[str]:
@@ -274,7 +315,7 @@ def shell() -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=("format", "tidy", "python", "javascript", "shell", "includes"))
+    parser.add_argument("what", choices=("format", "tidy", "clang", "python", "javascript", "shell", "includes"))
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release", help="where compile_commands.json is")
     options = parser.parse_args()
     if options.what == "includes":
@@ -282,6 +323,8 @@ def main() -> int:
         print(*problems, sep="\n")
         return 1 if problems else 0
     try:
+        if options.what == "clang":
+            return clang(options.build.resolve())
         check_history(BEFORE_LINTERS)
         if options.what == "tidy":
             return tidy(options.build.resolve())

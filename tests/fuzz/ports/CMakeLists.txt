@@ -15,6 +15,4 @@ foreach(program member proxy)
   gatehouse_fuzz(fuzz_${program}_port SOURCES port_fuzz.cc DEPS sim_seams port_fuzzing
     CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus SECONDS 600 OPTIONS -timeout=0 -max_len=8192)
 endforeach()
-if(GATEHOUSE_FUZZ)
-  target_compile_definitions(fuzz_proxy_port PRIVATE FUZZ_PROXY)
-endif()
+target_compile_definitions(fuzz_proxy_port PRIVATE FUZZ_PROXY)
