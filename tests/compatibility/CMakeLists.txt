@@ -5,7 +5,8 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
 endif()
 
 set(current --current $<TARGET_FILE_DIR:gatehouse-member>)
-set(end_to_end_arguments ${current} --dns-query $<TARGET_FILE:dns_query> --slow-sync $<TARGET_FILE:slow_sync>)
+set(end_to_end_arguments ${current} --dns-query $<TARGET_FILE:dns_query> --slow-sync $<TARGET_FILE:slow_sync>
+  --large-host $<TARGET_FILE:large_host> --allocator-threads $<TARGET_FILE:allocator_threads>)
 foreach(part flags routes metrics rolling)
   set(${part}_arguments ${current})
 endforeach()

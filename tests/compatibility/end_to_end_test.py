@@ -8,7 +8,6 @@ import concurrent.futures
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import time
@@ -18,12 +17,13 @@ from tests.lib import cluster
 
 TIMEOUT_S = 900
 SERIAL = ("slow_clients", "client_memory", "heavy_requests")  # these saturate the machine and measure deadlines
-# The remaining case fuzzes every described route. That now includes registration, whose checks would dial random addresses.
-ONLY_CASES = {"openapi": ("OpenApi.test_the_document_is_valid_and_has_every_rpc", "OpenApi.test_a_generated_client")}
+# What the scripts use besides the product: {option: default below build/release}. They find each in GATEHOUSE_<OPTION>.
+HELPERS = {"dns_query": "tests/dns_query", "slow_sync": "bin/slow_sync", "large_host": "tests/liblarge_host.so",
+           "allocator_threads": "tests/allocator_threads"}
 
 
 class Suite:
-    def __init__(self, programs: support.Programs, dns_query: pathlib.Path, slow_sync: pathlib.Path) -> None:
+    def __init__(self, programs: support.Programs, helpers: dict[str, pathlib.Path]) -> None:
         source = support.previous_source()
         self.scripts = {path.name.removesuffix("_test.py"): path for path in sorted(source.glob("tests/e2e/*_test.py"))}
         self.logs = source.with_name("logs")
@@ -31,18 +31,18 @@ class Suite:
         self.skipped: set[str] = set()
         self.environment = os.environ | {
             "GATEHOUSE_MEMBER": str(programs.member), "GATEHOUSECTL": str(programs.ctl),
-            "GATEHOUSE_DNS_QUERY": str(dns_query.resolve()), "GATEHOUSE_SLOW_SYNC": str(slow_sync.resolve())}
+            **{f"GATEHOUSE_{name.upper()}": str(path.resolve()) for name, path in helpers.items()}}
         self.environment.pop("GATEHOUSE_PROXY", None)  # it would also replace etcd's proxy in comparisons
-        # The scripts must import their own harness. Up to 0.3.0, they set the path themselves.
+        # The scripts must import their own harness.
         self.environment.pop("PYTHONPATH", None)
-        self.python = shutil.which(source / "tests/python") or sys.executable
+        self.python = source / "tests/python"
         self.proxy = programs.proxy
 
     def run(self, name: str) -> list[differences.Difference]:
         log, began = self.logs / f"{name}.log", time.monotonic()
         with log.open("wb") as file:
             code = subprocess.run(["timeout", "--kill-after=10", str(TIMEOUT_S), self.python, self.scripts[name],
-                                   "--proxy", self.proxy, *ONLY_CASES.get(name, ())],
+                                   "--proxy", self.proxy],
                                   stdin=subprocess.DEVNULL, stdout=file, stderr=file, env=self.environment, cwd=self.logs,
                                   check=False).returncode
         output = log.read_text(encoding="utf-8", errors="replace")
@@ -59,14 +59,13 @@ class Suite:
 
 def main() -> int:
     parser = support.argument_parser(__doc__)
-    parser.add_argument("--dns-query", type=pathlib.Path, default=cluster.ROOT / "build/release/tests/dns_query",
-                        metavar="PROGRAM", help="the client that the script `dns` uses")
-    parser.add_argument("--slow-sync", type=pathlib.Path, default=cluster.ROOT / "build/release/bin/slow_sync",
-                        metavar="PROGRAM", help="the launcher that the script `heavy_requests` uses")
+    for name, default in HELPERS.items():
+        parser.add_argument("--" + name.replace("_", "-"), type=pathlib.Path, default=cluster.ROOT / "build/release" / default,
+                            metavar="FILE", help=f"a helper of the scripts (default: build/release/{default})")
     parser.add_argument("-j", dest="jobs", type=int, default=2, help="number of scripts to run at once (default: 2)")
     parser.add_argument("names", nargs="*", metavar="SCRIPT", help="for example, watch_get (default: all)")
     options = parser.parse_args()
-    suite = Suite(options.current, options.dns_query, options.slow_sync)
+    suite = Suite(options.current, {name: getattr(options, name) for name in HELPERS})
     names = options.names or list(suite.scripts)
     if not names or set(names) - suite.scripts.keys():
         parser.error(f"the previous release has these scripts: {' '.join(suite.scripts)}")
