@@ -1,15 +1,18 @@
-"""The four paths from a client to one member of a cluster."""
+"""The paths from a client to one member of a cluster."""
 
 import contextlib
 import re
 
-from tests.lib import cluster
+from tests.clients.dataset import end_of
+from tests.lib import cluster, mirrors
 from tests.lib.etcd_grpc import Client, one
 from tests.lib.relay import Relay
 
 NAMESPACE = "/tenant"
 MIRRORED = "/mirrored/"
-PROXY_FLAGS = {"forwarded": [], "mirrored": [f"--mirror={MIRRORED}"], "namespace": [f"--namespace={NAMESPACE}"]}
+FORWARDING = "--mirror-by-use=false"
+PROXY_FLAGS = {"default": [], "forwarded": [FORWARDING], "mirrored": [FORWARDING, f"--mirror={MIRRORED}"],
+               "namespace": [FORWARDING, f"--namespace={NAMESPACE}"]}
 PATHS = ("direct", *PROXY_FLAGS)
 
 
@@ -43,7 +46,7 @@ class Deployment:
         for detour in self._detours:
             detour.cut()
         endpoints = [server.endpoint for server in (self.target, *self._detours)]
-        self.proxies = {path: cluster.Proxy(endpoints, program, directory / path, ["--mirror-by-use=false", *own, *flags])
+        self.proxies = {path: cluster.Proxy(endpoints, program, directory / path, [*own, *flags])
                         for path, own in PROXY_FLAGS.items() if path in paths}
         for proxy in self.proxies.values():
             stack.callback(proxy.kill)
@@ -54,6 +57,12 @@ class Deployment:
             proxy.start()
         if "mirrored" in self.proxies:
             cluster.wait_for(lambda: serves_mirror(self.proxies["mirrored"]), "the mirror")
+
+    def attract_mirror(self, path, prefix):
+        """On the default path, reads the prefix until an automatic mirror serves it, so that the fault hits that mirror."""
+        if path == "default":
+            with contextlib.closing(Client(self.endpoint(path))) as client:
+                mirrors.attract(client, prefix, end_of(prefix))
 
     def endpoint(self, path):
         return self.proxies.get(path, self.target).endpoint

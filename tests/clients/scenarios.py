@@ -100,6 +100,10 @@ class LargeAnswer(Scenario):
 
 
 class List(LargeAnswer):
+    def prepare(self):
+        super().prepare()
+        self.fault.deployment.attract_mirror(self.path, self.large.prefix)
+
     def request(self):
         # The limits differ because a proxy may buffer one answer for identical requests.
         return self.call("list", prefix=self.large.prefix, limit=len(self.large.keys) + LANGUAGES.index(self.driver.language))
@@ -147,6 +151,7 @@ class Watch(Scenario):
 
     def prepare(self):
         self.watched = Dataset(MIRRORED + self.prefix, 4, 50_000, self.seed, self.namespace)
+        self.fault.deployment.attract_mirror(self.path, self.watched.prefix)
         self.watch = self.call("watch", prefix=self.watched.prefix)
         self.watch.continues_until(lambda: self.watch.started, "the watch to be created")
         self.watched.write(self.observer)

@@ -26,6 +26,8 @@ CACHE_EXPIRY_S = 1.2
 
 
 class Changes(AuthCase):
+    CONFIGURED = True  # the proxy has the v2 API, DNS, a template and disk copies
+
     def start(self, *flags, enabled=True):
         self.admin = self.users("--enable-v2", *flags, enabled=enabled)
         self.lease = int(self.admin.as_root("lease/grant", TTL=600)["ID"])
@@ -33,6 +35,16 @@ class Changes(AuthCase):
         self.write_secret()
         self.relay = Relay(self.admin.member.endpoint)
         self.addCleanup(self.relay.close)
+        self.start_proxy()
+        self.await_mirror()
+        self.watchers = [self.tool("watch", key, f"--rev={self.revision}") for key in (MIRRORED, UNMIRRORED)]
+        renewed = int(self.admin.as_root("lease/grant", TTL=15)["ID"])
+        self.renewer, self.holder = self.tool("lease", "keep-alive", f"{renewed:x}"), self.tool("lock", "/lock", "--ttl=30")
+        self.copier = self.tool("make-mirror", "--prefix=/v2/", "--dest-prefix=/copy/", f"--dest-user=app:{PASSWORD}", self.front.endpoint)
+        self.lock_key = self.assert_logs(self.holder, "/lock/", 30)
+        self.check_consumers(renewals=0)
+
+    def start_proxy(self):
         directory, self.dns_port = self.scratch(), cluster.free_port()
         self.copies, self.rendered, config = directory / "copies", directory / "rendered", directory / "proxy.yaml"
         (directory / "source").write_text("{{#services.web}}{{host}}{{/services.web}}")
@@ -42,13 +54,9 @@ class Changes(AuthCase):
         self.front = self.proxy([self.relay.endpoint], f"--user=root:{PASSWORD}", "--mirror=/skydns/", "--mirror-by-use=false",
                                 f"--mirror-dir={self.copies}", "--enable-v2", f"--dns-addr=127.0.0.1:{self.dns_port}",
                                 "--dns-zones=cluster.local", "--dns-prefix=/skydns", f"--config-file={config}")
-        self.wait_for_mirror(self.front, '"guarded"' if enabled else '"serving"')
-        self.watchers = [self.tool("watch", key, f"--rev={self.revision}") for key in (MIRRORED, UNMIRRORED)]
-        renewed = int(self.admin.as_root("lease/grant", TTL=15)["ID"])
-        self.renewer, self.holder = self.tool("lease", "keep-alive", f"{renewed:x}"), self.tool("lock", "/lock", "--ttl=30")
-        self.copier = self.tool("make-mirror", "--prefix=/v2/", "--dest-prefix=/copy/", f"--dest-user=app:{PASSWORD}", self.front.endpoint)
-        self.lock_key = self.assert_logs(self.holder, "/lock/", 30)
-        self.check_consumers(renewals=0)
+
+    def await_mirror(self):
+        self.wait_for_mirror(self.front, '"guarded"' if self.admin.enabled else '"serving"')
 
     def tool(self, *words):
         return self.daemon(GATEHOUSECTL, f"--endpoints={self.front.endpoint}", f"--user=app:{PASSWORD}", "--dial-timeout=20s", *words, name=words[0])
@@ -89,12 +97,16 @@ class Changes(AuthCase):
         found = {"read": read(MIRRORED), "serializable read": read(MIRRORED, serializable=True), "unmirrored read": read(UNMIRRORED),
                  "watch": over_grpc(lambda client: watch(client, MIRRORED)),
                  "unmirrored watch": over_grpc(lambda client: watch(client, UNMIRRORED)), "keep-alive": over_grpc(renew),
-                 "REST": lambda token: b64(self.value) in fetch(server.endpoint, "/v3/kv/range", token, {"key": b64(MIRRORED)})[1],
-                 "v2": page("/v2/keys/k"), "v2 wait": page(f"/v2/keys/k?wait=true&waitIndex={self.revision}")}
+                 "REST": lambda token: b64(self.value) in fetch(server.endpoint, "/v3/kv/range", token, {"key": b64(MIRRORED)})[1]}
+        if self.serves_v2(server):
+            found |= {"v2": page("/v2/keys/k"), "v2 wait": page(f"/v2/keys/k?wait=true&waitIndex={self.revision}")}
         if server is self.front:
             found["/services"] = page("/services")
         found["/cluster/services"] = page("/cluster/services")
         return found
+
+    def serves_v2(self, server):
+        return self.CONFIGURED or server is not self.front
 
     def in_dns(self):
         return socket.inet_aton(self.secret) in dns_message.ask(self.dns_port, dns_message.question("web.cluster.local"))
@@ -121,7 +133,7 @@ class Changes(AuthCase):
                  "gatehousectl make-mirror", 30)
         self.holder.check_alive()
         self.assertIn("kvs", self.admin.as_root("kv/range", key=b64(self.lock_key)))
-        if os.geteuid() == 0:
+        if self.CONFIGURED and os.geteuid() == 0:
             wait_for(lambda: self.rendered.exists() and self.rendered.read_text() == self.secret, "the template", 30)
 
     def check(self, **strangers):
@@ -135,15 +147,18 @@ class Changes(AuthCase):
             for name, surface in self.surfaces(server).items():
                 self.check_surface(f"{name} at {server.name}", surface, strangers, server is self.front and name in CACHED)
             # The server holds the token for these, and has to replace it by itself.
-            self.assertIn(self.secret, fetch(server.endpoint, "/v2/keys/k", basic("app"))[1])
-            self.assertEqual(fetch(server.endpoint, "/v2/keys/k", basic("app", "wrong"))[0], 401 if enabled else 200)
-        wait_for(lambda: self.in_dns() != enabled, "DNS to follow", CACHE_BOUND_S if enabled else 30)
-        if enabled:
+            path = "/v2/keys/k" if self.serves_v2(server) else f"/v3/key?key={MIRRORED}"
+            self.assertIn(self.secret, fetch(server.endpoint, path, basic("app"))[1])
+            self.assertEqual(fetch(server.endpoint, path, basic("app", "wrong"))[0], 401 if enabled else 200)
+        if self.CONFIGURED:
+            wait_for(lambda: self.in_dns() != enabled, "DNS to follow", CACHE_BOUND_S if enabled else 30)
+        if self.CONFIGURED and enabled:
             wait_for(lambda: not self.on_disk(), "the disk copy to be deleted", 30)
         self.check_consumers(renewals)
 
     def used_token(self, user):
         """A token that every surface of the proxy has accepted, and may remember."""
+        self.await_mirror()
         token = self.admin.login(user)
         for name, surface in self.surfaces(self.front).items():
             self.assertTrue(surface(token), name)
@@ -151,7 +166,8 @@ class Changes(AuthCase):
 
     def check_outage(self, *tokens):
         time.sleep(CACHE_EXPIRY_S)
-        self.assertFalse(self.in_dns())
+        if self.CONFIGURED:
+            self.assertFalse(self.in_dns())
         for name, surface in self.surfaces(self.front).items():
             for token in ({}, *tokens):
                 self.assertFalse(surface(token), f"{name} during the outage")
@@ -194,13 +210,15 @@ class Changes(AuthCase):
 
     def test_proxy_restarted_without_members_after_auth_enable(self):
         self.start(enabled=False)
-        wait_for(self.on_disk, "the disk copy")
+        if self.CONFIGURED:
+            wait_for(self.on_disk, "the disk copy")
         self.admin.switch(True)
-        self.wait_for_mirror(self.front, '"guarded"')
+        self.await_mirror()
         self.relay.cut()
         self.front.stop()
         self.front.start()
-        self.assert_logs(self.front, "mirror is not fed")
+        if self.CONFIGURED:
+            self.assert_logs(self.front, "mirror is not fed")
         self.check_outage(self.admin.login("guest"))
         self.relay.mend()
         self.check()

@@ -5,8 +5,9 @@ is cut off from the others and knows nothing new. Etcd's proxy takes the flag, a
 
 import sys
 
-from tests.lib import cluster, network
+from tests.lib import cluster, mirrors, network
 from tests.lib.etcd_rest import try_post
+from tests.lib.relay import Relay
 
 try:
     import grpc
@@ -111,6 +112,38 @@ class Ordering(Case):
             for i in range(3):
                 with self.assertRaises(grpc.RpcError):
                     client.range("k", serializable=True, limit=i + 1, timeout_s=1)
+        self.assertEqual(self.value_at(self.lonely), b"old")
+
+    def test_an_automatic_mirror_of_a_lagging_member_does_not_go_back(self):
+        """With otherwise default flags. The mirror is loaded while the proxy reaches only the member that is then cut off."""
+        slow, *relays = [self.enterContext(Relay(member.endpoint)) for member in (self.lonely, self.leader, self.other)]
+        for relay in relays:
+            relay.cut()
+        proxy = self.proxy([relay.endpoint for relay in (slow, *relays)], FLAG)
+        client, revisions = self.client(proxy.endpoint), []
+        mirrors.attract(client, "k")
+        for relay in relays:
+            relay.mend()
+        slow.request_delay_s = 0.05  # the balancer then prefers the others, while the mirror stays where it is
+        wait_for(lambda: self.read_in_transaction(client, 0).member_id != self.direct[self.lonely.number].range("k").member_id,
+                 "the proxy to reach another member")
+        self.isolate()
+        newest = self.direct[self.leader.number].range("k").revision
+
+        def reads_the_newest():
+            # A member answers the transaction, and the mirror may answer the read.
+            revisions.extend(read(client, 0).revision for read in (self.read_in_transaction, self.read))
+            return newest in revisions
+
+        wait_for(reads_the_newest, "the new value")
+        self.assertEqual(revisions, sorted(revisions))
+        self.assertEqual({client.value("k", serializable=True) for _ in range(READS)}, {b"new"})
+
+        with self.subTest("the mirror catches up, and outlives the members that have the new value"):
+            mirrors.attract(client, "k")
+            self.leader.kill()
+            self.other.kill()
+            self.assertEqual({client.value("k", serializable=True) for _ in range(READS)}, {b"new"})
         self.assertEqual(self.value_at(self.lonely), b"old")
 
 
