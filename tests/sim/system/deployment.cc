@@ -99,8 +99,12 @@ void Deployment::add_member_flags(const Flags& flags) {
 }
 
 void Deployment::add_proxy(HostId host, const Options& options) {
-  Flags flags = {kernel_.one_in(4) ? "--threads=2" : "--threads=1"};
-  const bool mirrors = !kernel_.one_in(6);
+  // The watch streams need small, short-lived mirrors to reach the situations that they check.
+  const bool defaults = !options.watch_streams && kernel_.one_in(4);
+  kernel_.count("proxies with/default flags", defaults ? 1 : 0);
+  Flags flags;
+  if (!defaults) flags.emplace_back(kernel_.one_in(4) ? "--threads=2" : "--threads=1");
+  const bool mirrors = !defaults && !kernel_.one_in(6);
   if (options.watch_streams) {
     flags.insert(flags.end(), {std::string("--mirror=") + kAreas[0] + "," + kConfiguredStreamPrefix,
                                kStreamMirrorLimitFlag, "--mirror-idle-timeout=1s"});
@@ -108,12 +112,12 @@ void Deployment::add_proxy(HostId host, const Options& options) {
   } else if (mirrors) {
     flags.push_back(std::string("--mirror=") + (kernel_.one_in(5) ? "*" : kAreas[0]));
   }
-  const bool has_account = options.with_users && !kernel_.one_in(4);
+  const bool has_account = !defaults && options.with_users && !kernel_.one_in(4);
   if (has_account) flags.push_back(std::string("--user=root:") + kPassword);
-  flags.emplace_back("--mirror-borrow-for-watches");
+  if (!defaults && kernel_.one_in(2)) flags.emplace_back("--mirror-borrow-for-watches");
   if (mirrors && kernel_.one_in(2)) flags.emplace_back("--mirror-dir=/mirrors");
-  const bool follows_services =
-      (has_account || !options.with_users) && !options.watch_streams && kernel_.one_in(3);
+  const bool follows_services = !defaults && (has_account || !options.with_users) &&
+                                !options.watch_streams && kernel_.one_in(2);
   if (follows_services) {
     flags.insert(flags.end(), {"--dns-addr=127.0.0.1:53", "--dns-zones=cluster.local"});
     if (has_account) flags.emplace_back("--dns-public");
