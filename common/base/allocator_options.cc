@@ -18,6 +18,11 @@ const char* malloc_conf = "max_background_threads:1,narenas:4,thp:never";
 
 namespace {
 
+bool is_configured(const char* option) {
+  const char* const options = std::getenv("MALLOC_CONF");
+  return options != nullptr && std::strstr(options, option) != nullptr;
+}
+
 // Extent hooks that keep unused pages inaccessible. A result of true means failure.
 constexpr int kExtentFlags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
 extent_hooks_t* default_hooks = nullptr;
@@ -40,6 +45,10 @@ bool commit_pages(extent_hooks_t* /*hooks*/, void* extent, size_t /*size*/, size
 
 bool decommit_pages(extent_hooks_t* /*hooks*/, void* extent, size_t /*size*/, size_t offset,
                     size_t length, unsigned /*arena*/) {
+  // Each hole adds two mappings. With holes of this size, 512 MiB stay below vm.max_map_count.
+  // jemalloc purges smaller ones instead.
+  constexpr size_t kMinHoleBytes = size_t{16} << 10;
+  if (length < kMinHoleBytes) return true;
   char* const pages = static_cast<char*>(extent) + offset;
   return madvise(pages, length, MADV_DONTNEED) != 0 || mprotect(pages, length, PROT_NONE) != 0;
 }
@@ -52,23 +61,16 @@ bool merge_extents(extent_hooks_t* /*hooks*/, void* /*first*/, size_t /*first_si
   return false;
 }
 
-// RLIMIT_DATA counts writable address space even if it is unused: 8 MiB for each thread's stack,
-// and all that jemalloc has ever mapped. A large heap is left alone, because protecting its holes
-// could exceed vm.max_map_count.
-void fit_small_data_limit() {
-  constexpr rlim_t kMaxSmallLimitBytes = rlim_t{2} << 30;
-  // Below this, there is no room to keep freed pages for reuse.
-  constexpr rlim_t kTightLimitBytes = rlim_t{512} << 20;
+void shrink_thread_stacks() {
   constexpr size_t kStackBytes = size_t{1} << 20;
-  rlimit limit{};
-  if (getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur > kMaxSmallLimitBytes) return;
-
   pthread_attr_t attributes;
   pthread_attr_init(&attributes);
   pthread_attr_setstacksize(&attributes, kStackBytes);
   pthread_setattr_default_np(&attributes);
   pthread_attr_destroy(&attributes);
+}
 
+void protect_unused_pages() {
   size_t size = sizeof(void*);
   if (mallctl("arena.0.extent_hooks", static_cast<void*>(&default_hooks), &size, nullptr, 0) != 0)
     return;
@@ -87,10 +89,22 @@ void fit_small_data_limit() {
     const std::string name = "arena." + std::to_string(arena);
     mallctl((name + ".extent_hooks").c_str(), nullptr, nullptr, static_cast<void*>(&replacement),
             sizeof(void*));
-    if (limit.rlim_cur >= kTightLimitBytes) continue;
     ssize_t decay_ms = 0;
     mallctl((name + ".dirty_decay_ms").c_str(), nullptr, nullptr, &decay_ms, sizeof decay_ms);
   }
+}
+
+// RLIMIT_DATA counts writable address space even if it is unused: 8 MiB for each thread's stack,
+// and all that jemalloc has ever mapped. Large writes take that to about 300 MiB in a member that
+// is sized for 256 MiB. Only such tight limits get the hooks, and any "retain" option in
+// MALLOC_CONF turns them off.
+void fit_small_data_limit() {
+  constexpr rlim_t kMaxSmallLimitBytes = rlim_t{2} << 30;
+  constexpr rlim_t kTightLimitBytes = rlim_t{512} << 20;
+  rlimit limit{};
+  if (getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur > kMaxSmallLimitBytes) return;
+  shrink_thread_stacks();
+  if (limit.rlim_cur < kTightLimitBytes && !is_configured("retain:")) protect_unused_pages();
 }
 
 // Without its background thread, jemalloc returns free pages only during later allocations, which
@@ -98,8 +112,7 @@ void fit_small_data_limit() {
 // early for a static program: glibc would still ask for an executable stack, which systemd's
 // MemoryDenyWriteExecute refuses.
 void start_allocator_thread() {
-  const char* const options = std::getenv("MALLOC_CONF");
-  if (options != nullptr && std::strstr(options, "background_thread:") != nullptr) return;
+  if (is_configured("background_thread:")) return;
   bool enabled = true;
   mallctl("background_thread", nullptr, nullptr, &enabled, sizeof enabled);
 }

@@ -21,7 +21,7 @@ os.execv(sys.argv[1], sys.argv[1:])
 
 class Confined(Case):
     def check_writes(self, *launcher):
-        with cluster.sized_for(1 << 30, *launcher):
+        with cluster.data_limit(1 << 30, *launcher):
             members = self.enterContext(cluster.EtcdCluster(1, self.scratch(), ["--quota-backend-bytes=268435456"], kind=cluster.OURS))
             proxy = self.proxy(members.endpoints)
         tool = cluster.GATEHOUSECTL

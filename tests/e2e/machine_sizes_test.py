@@ -39,13 +39,19 @@ class MachineSizes(AuthCase):
             cluster.wait_for(lambda server=server: cluster.memory(server, "RssAnon") < 35 * MB, "the heap to shrink", 10)
 
     def test_a_thread_that_only_frees_memory_does_not_deadlock(self):
-        for mib in (256, 512):
+        for mib in (256, 511, 512):
             self.assertEqual(cluster.command("prlimit", f"--data={mib << 20}", ALLOCATOR_THREADS)[0], 0)
 
     def test_large_writes_fit_the_data_limit_that_a_member_asks_for(self):
-        with cluster.sized_for(200 << 20):
+        with cluster.data_limit(200 << 20):
             self.assertIn('"limit-mib":200,"needed-mib":256', self.servers()[0].log())
-        with cluster.sized_for(256 << 20):
+        self.check_large_writes(256)
+
+    def test_large_writes_fit_the_smallest_data_limit_without_allocator_hooks(self):
+        self.check_large_writes(512)
+
+    def check_large_writes(self, limit_mib):
+        with cluster.data_limit(limit_mib << 20):
             clients = [self.client(server.endpoint) for server in self.servers() * 8]
         sizes = random.Random(seeds.announce()).choices(range(300_000, 1_500_000), k=100)
         with concurrent.futures.ThreadPoolExecutor(32) as pool:

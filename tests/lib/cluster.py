@@ -88,14 +88,19 @@ def memory(daemon: "Daemon", field: str = "VmRSS") -> int:
 
 
 @contextlib.contextmanager
-def sized_for(memory_bytes, *launcher):
-    """Servers started within it derive their budgets from this much memory, through a soft RLIMIT_DATA. The words of
-    `launcher` precede their commands."""
+def data_limit(memory_bytes, *launcher):
+    """Servers started within it have this soft RLIMIT_DATA. The words of `launcher` precede their commands."""
     _launcher[:] = ["prlimit", f"--data={memory_bytes}:", "--", *launcher]
     try:
         yield
     finally:
         _launcher.clear()
+
+
+def sized_for(memory_bytes, *launcher):
+    """A data_limit() from which servers only derive their budgets. They allocate as in a container of that size, without the
+    hooks of allocator_options.cc. Raise the limit once they run, because it also counts unused address space."""
+    return data_limit(memory_bytes, "env", "MALLOC_CONF=retain:true", *launcher)
 
 
 def oracle_bin():
