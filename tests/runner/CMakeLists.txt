@@ -1,5 +1,10 @@
 # Tests of the test runner, the lint script and the dependency check.
 gatehouse_script_tests(runner)
+# Only a build like the release preset has all tests of CI.
+set_property(TEST runner/selection APPEND PROPERTY ENVIRONMENT GATEHOUSE_BUILD=${CMAKE_BINARY_DIR})
+if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT GATEHOUSE_UNITY)
+  set_tests_properties(runner/selection PROPERTIES DISABLED ON)
+endif()
 
 # Tests that compare the TLS engines look for ENGINE/PROGRAM beside the program under test. Beside the static programs, the
 # OpenSSL ones are those programs themselves.

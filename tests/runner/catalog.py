@@ -4,6 +4,7 @@
 """
 
 import dataclasses
+import os
 import pathlib
 import re
 from collections.abc import Iterator
@@ -33,6 +34,14 @@ class Test:
     def scripts(self) -> list[pathlib.Path]:
         return [pathlib.Path(path) for path in re.findall(r'"(/[^"]+\.py)"', self.definition)]
 
+    def sources(self) -> list[str]:
+        """Its scripts, or the sources of a GoogleTest program, relative to the top of the tree."""
+        if not self.is_gtest:
+            return [os.path.relpath(script, ROOT) for script in self.scripts()]
+        units = "".join(unit.read_text(encoding="utf-8") for unit in self.directory.glob(f"units/{self.name}_[0-9]*.cc"))
+        # Units of an earlier configuration may name files that are gone.
+        return [name for name in re.findall(r'"(.*)"', units) if (ROOT / name).exists()]
+
     def renamed(self, suffix: str) -> "Test":
         definition = re.sub(rf'(?m)^(\w+\((?:\[=+\[|"){re.escape(self.name)})', rf"\1{suffix}", self.definition)
         return dataclasses.replace(self, name=self.name + suffix, definition=definition)
@@ -50,11 +59,9 @@ class Test:
         return f"{self.name}/" in pattern or any(re.search(pattern, f"{self.name}/{case}") for case in ["", *self._cases()])
 
     def _cases(self) -> Iterator[str]:
-        for unit in self.directory.glob(f"units/{self.name}_[0-9]*.cc"):
-            for name in re.findall(r'"(.*)"', unit.read_text(encoding="utf-8")):
-                # Units of an earlier configuration may name files that are gone.
-                source = (ROOT / name).read_text(encoding="utf-8") if (ROOT / name).exists() else ""
-                yield from map(".".join, re.findall(r"TEST(?:_[FP])?\(\s*(\w+),\s*(\w+)", source))
+        for name in self.sources():
+            source = (ROOT / name).read_text(encoding="utf-8")
+            yield from map(".".join, re.findall(r"TEST(?:_[FP])?\(\s*(\w+),\s*(\w+)", source))
 
 
 def read(build: pathlib.Path, directory: pathlib.Path | None = None) -> list[Test]:

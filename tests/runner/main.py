@@ -12,12 +12,14 @@ import time
 
 import catalog
 import programs
+import selection
 import stages
 from catalog import ROOT, Test
 from report import Report
 from stages import STAGES
 
 SKIPPED = 77
+CHANGED = "changed"  # takes the place of a stage's name with --changed
 # CTest keeps 1 kB of a passed test's output by default, which would hide skipped cases.
 OUTPUT_BYTES = 4 << 20
 
@@ -43,12 +45,15 @@ class Runner:
         self.catalogs: dict[str, list[Test]] = {}
         self.times: list[str] = []
 
-    def select(self, name: str) -> list[Test]:
-        preset, include, exclude = STAGES[name].preset, self.options.include, self.options.exclude
+    def registered(self, preset: str) -> list[Test]:
         if preset not in self.catalogs:
             shell("configure_preset", preset, "-DGATEHOUSE_TESTS=ON")
-            self.catalogs[preset] = [part for test in catalog.read(ROOT / "build" / preset) for part in stages.split_go_cases(test)]
-        tests = [test for test in self.catalogs[preset] if stages.stage_of(test, preset) == name]
+            self.catalogs[preset] = catalog.read(ROOT / "build" / preset)
+        return self.catalogs[preset]
+
+    def select(self, name: str, candidates: list[Test]) -> list[Test]:
+        preset, include, exclude = STAGES[name].preset, self.options.include, self.options.exclude
+        tests = [part for test in candidates for part in stages.split_go_cases(test) if stages.stage_of(part, preset) == name]
         if preset == "release" and not self.options.dynamic:
             tests = [variant for test in tests for variant in programs.shipped(test)]
         return [test for test in tests
@@ -61,11 +66,27 @@ class Runner:
             if not shutil.which("clang++-14"):
                 self.report.skip("fuzz/*", "clang++-14 is not installed")
                 return
-        tests = self.select(name)
+        tests = self.select(name, self.registered(stage.preset))
         if not tests:
             if not (self.options.include or self.options.exclude):
                 self.report.failed.append(f"the build registers no test of stage {name}")
             return
+        self.build_and_run(name, stage, tests, began)
+
+    def run_changed(self, files: list[str]) -> None:
+        """Runs the tests of all stages together, so that no core idles at the end of each."""
+        began, registered = time.monotonic(), self.registered("release")
+        names = selection.Selector(registered).covering(files)
+        covering = [selection.with_lint_scope(test, files) for test in registered if test.name in names]
+        if others := [test.name for test in covering if stages.stage_of(test, "release") not in stages.CI_STAGES]:
+            print(f"Related tests outside CI's stages, which you can run with -R: {' '.join(others)}")
+        by_stage = {name: tests for name in stages.CI_STAGES
+                    if STAGES[name].preset == "release" and (tests := self.select(name, covering))}
+        if by_stage:
+            stage = stages.joined(f"tests from the stages {', '.join(by_stage)}", list(by_stage))
+            self.build_and_run(CHANGED, stage, [test for tests in by_stage.values() for test in tests], began)
+
+    def build_and_run(self, name: str, stage: stages.Stage, tests: list[Test], began: float) -> None:
         print(f"== {name}: {stage.summary}", flush=True)
         outputs = outputs_of(tests[0].build)
         targets = sorted({target for test in tests for target in stages.targets_of(test, outputs)})
@@ -80,7 +101,7 @@ class Runner:
         if targets:
             shell("build_preset", stage.preset, "--", *targets)
         built = time.monotonic()
-        self.run_ctest(name, tests)
+        self.run_ctest(name, stage, tests)
         self.times.append(f"Stage {name}: {built - began:.0f} s to build, {time.monotonic() - built:.0f} s to test")
 
     def fetch_prerequisites(self, stage: stages.Stage) -> None:
@@ -97,7 +118,7 @@ class Runner:
                 print(done.stderr, file=sys.stderr)
                 self.report.failed.append(command)
 
-    def run_ctest(self, name: str, tests: list[Test]) -> None:
+    def run_ctest(self, name: str, stage: stages.Stage, tests: list[Test]) -> None:
         directory = ROOT / "build/stages" / name
         directory.mkdir(parents=True, exist_ok=True)
         # Scripts start first, so that the short unit tests fill the idle time at the end.
@@ -107,7 +128,7 @@ class Runner:
         (directory / "CTestTestfile.cmake").write_text("".join(test.definition for test in ordered) + costs, encoding="utf-8")
         results = directory / "results.xml"
         results.unlink(missing_ok=True)
-        jobs = self.options.jobs or int(len(os.sched_getaffinity(0)) * STAGES[name].jobs_per_core)
+        jobs = self.options.jobs or int(len(os.sched_getaffinity(0)) * stage.jobs_per_core)
         command = ["ctest", "--test-dir", str(directory), "-j", str(jobs), "--output-on-failure", "--progress",
                    "--output-junit", str(results), "--test-output-size-passed", str(OUTPUT_BYTES)]
         for flag, pattern in (("-R", self.options.include), ("-E", self.options.exclude)):
@@ -126,6 +147,9 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
         epilog="stages:\n" + "\n".join(f"  {name:15}{stage.summary}" for name, stage in STAGES.items()))
     parser.add_argument("--full", nargs="*", choices=list(STAGES), metavar="STAGE", help="run these stages, or all of them")
     parser.add_argument("--ci", action="store_true", help=f"run the stages {', '.join(stages.CI_STAGES)}; fail on any skip")
+    parser.add_argument("--changed", nargs="*", type=os.path.abspath, metavar="PATH",
+                        help="run the tests of CI's release build that cover your changes, or these files and directories")
+    parser.add_argument("--since", metavar="COMMIT", help="the base of --changed (default: the upstream branch, or else HEAD)")
     parser.add_argument("--dynamic", action="store_true",
                         help="test the dynamically linked programs of the quickstart instead of the archive's static ones")
     parser.add_argument("-R", dest="include", metavar="REGEX",
@@ -134,6 +158,10 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     parser.add_argument("-j", dest="jobs", type=int, help="number of tests to run at once")
     parser.add_argument("-N", "--list", action="store_true", help="list the tests and their targets without building")
     options, ctest_options = parser.parse_known_args()
+    if options.changed is not None and (options.ci or options.full is not None):
+        parser.error("--changed cannot be combined with --full or --ci")
+    if options.since and options.changed != []:
+        parser.error("--since needs --changed without paths")
     if not (options.ci or options.dynamic or programs.can_link_statically()):
         print("Testing the dynamically linked programs: the static ones are built on Debian 12.", flush=True)
         options.dynamic = True
@@ -147,7 +175,19 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     return options, ctest_options
 
 
+def chosen_files(options: argparse.Namespace) -> list[str]:
+    try:
+        files = selection.files_below(options.changed) if options.changed else selection.changed_files(options.since)
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"{shlex.join(error.cmd)} failed: {error.stderr.strip()}")
+    if not files:
+        sys.exit("No file has changed. Name a directory, or a base such as --since HEAD~1.")
+    return files
+
+
 def chosen_stages(options: argparse.Namespace) -> list[str]:
+    if options.changed is not None:
+        return [CHANGED]
     if options.full is not None:
         return options.full or list(STAGES)
     if options.ci:
@@ -166,7 +206,10 @@ def main() -> int:
         subprocess.run(["cmake/install-dependencies", "tests"], check=True)
         for name in names:
             failed_before = len(report.failed)
-            runner.run_stage(name)
+            if name == CHANGED:
+                runner.run_changed(chosen_files(options))
+            else:
+                runner.run_stage(name)
             if len(report.failed) > failed_before:
                 failed_stages.append(name)
     except subprocess.CalledProcessError:
@@ -179,7 +222,7 @@ def main() -> int:
     for name in failed_stages:
         subprocess.run([sys.executable, "tests/lib/failures.py", f"build/stages/{name}"], check=False)
     print("", *runner.times, f"Total: {time.monotonic() - began:.0f} s, {sum(os.times()[:4]):.0f} s of CPU", sep="\n")
-    if others := [name for name in STAGES if name not in names]:
+    if CHANGED not in names and (others := [name for name in STAGES if name not in names]):
         print(f"Stages not run: {', '.join(others)}. Run one with tests/run --full STAGE.")
     print(report.text(options.ci))
     return 0 if report.succeeded(options.ci) else 1

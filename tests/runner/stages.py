@@ -39,15 +39,15 @@ RELEASE_9324EE3B = "tests/compatibility/previous_release programs 9324ee3b"  # 0
 STAGES = {
     "default": Stage("most unit tests, released data and the main tests of whole programs",
                      needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
-    "lint": Stage("formatters, linters and the type checker on the lines since the latest release", (r"lint/(?!includes$).*",),
+    "lint": Stage("linters on the lines since the latest release, and clang's syntax check", (r"lint/(?!includes$).*",),
                   packages=("lint", "node"), jobs_per_core=1),
     "heavy": Stage("simulator seeds, the benchmark tool, and the other tests that take the most CPU", (
         r"sim/(raft-)?(seeds|replay)", r"sim_linearizability_test", r"test_port_corpus",
         r"test_member_(mvcc|watch|lease|raft_simulation)", r"test_proxy_mirror", r"test_common_tls_openssl", r"rpc_stock_test",
-        r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/tools", r"crash/files",
+        r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/.*", r"crash/files",
         r"conformance/(rest-1|(member|mirror)-grpc-etcd-3\.4)",
         r"e2e/(client_memory|heavy_requests|greedy_readers|large_delete|large_responses|broken_responses|proxy_large_events)",
-        r"e2e/(setup|setup_groups|fleet|certificate_waits|mirror_auth|auth_changes|auth_callers|impaired_members)",
+        r"e2e/(fragmented_heap|setup|setup_groups|fleet|certificate_waits|mirror_auth|auth_changes.*|auth_callers|impaired_members)",
         r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
     ), needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (
@@ -111,8 +111,8 @@ STAGES = {
 CI_STAGES = ("default", "lint", "heavy", "etcd", "proxy", "releases", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
 # earlier run in the same directory.
-LONG = (r"lint/tidy|asan/cluster|tsan/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
-        r"e2e/(mirror_auth|broken_responses|auth_changes|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
+LONG = (r"lint/(tidy|clang)|[at]san/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
+        r"e2e/(mirror_auth|broken_responses|auth_changes.*|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
         r"e2e/proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief")
 
 # Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
@@ -136,6 +136,12 @@ def stage_of(test: Test, preset: str) -> str | None:
     return "default" if preset == "release" else None
 
 
+def joined(summary: str, names: list[str]) -> Stage:
+    """A stage that can run the tests of all these stages of the release build."""
+    return Stage(summary, packages=tuple(dict.fromkeys(group for name in names for group in STAGES[name].packages)),
+                 needs=tuple(dict.fromkeys(command for name in names for command in STAGES[name].needs)), jobs_per_core=2)
+
+
 def split_go_cases(test: Test) -> list[Test]:
     if not re.fullmatch(WITH_GO_CASES, test.name):
         return [test]
@@ -150,7 +156,7 @@ def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
     """The Ninja targets that a test needs. `outputs` maps the build's files to their rules."""
     if test.is_gtest:
         return {test.name}
-    if test.name == "lint/tidy":
+    if test.name in ("lint/tidy", "lint/clang"):
         return {path for path, rule in outputs.items() if rule == "CUSTOM_COMMAND" and path.endswith((".h", ".inc"))}
     if re.fullmatch(WITHOUT_PROGRAMS, test.name):
         return set()
