@@ -1,4 +1,4 @@
-"""Remembers the units that passed clang-tidy, by the content of everything that the result depends on.
+"""Remembers the units that passed clang-tidy or clang, by the content of everything that the result depends on.
 
 Like ccache's directory, the cache is shared by all work trees and may be deleted at any time.
 """
@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Iterable
 
 
-class TidyCache:
+class PassCache:
     def __init__(self, program: str, root: pathlib.Path) -> None:
         self.root = root
         self.directory = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "gatehouse/clang-tidy")
