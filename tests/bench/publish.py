@@ -22,9 +22,10 @@ WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 CACHING, DNS = "Caching without configuration", "DNS under dnsperf"
+DISTANCE = "Distant members"
 # The sections whose tables are published unchanged, by the name in the marker.
 COPIED = {"kubernetes": KUBERNETES, "proxy": FORWARDED, "responses": RESPONSES, "delete": DELETE, "largest": LARGEST,
-          "fleet": "Fleet", "dns": DNS, "cold": "A database larger than memory"}
+          "fleet": "Fleet", "dns": DNS, "cold": "A database larger than memory", "distance": DISTANCE}
 SET_UPS, CACHING_PROXIES = ("plain", "production"), ("gatehouse", "forwarding", "etcd")
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.

@@ -24,6 +24,7 @@ PARTS = {
     "proxy": ("proxy_get.py --rounds 3 --seconds 2", ""),
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
     "caching": ("proxy_cache.py", "--warm-up 1 --keys 2000 --directories 2"),
+    "distance": ("proxy_distance.py", "--only ^get"),
     "fleet": ("fleet.py", "--at-rest bundle:10 consul:10"),
     "dns": ("dns_rate.py --rounds 3", ""),
     "responses": ("large_responses.py --rounds 3 --seconds 2 --megabytes 25", "--megabytes 1"),

@@ -16,6 +16,8 @@ number of {"id", "event"}. Drivers set no deadlines, which would turn a hang int
 
     ANSWER = {"revision", "lists": [{"count", "kvs": [ENTRY...]}...]}
     ENTRY  = [key, modification revision, CRC-32 of the value]
+
+The Go driver also runs whole workloads (workloads.py) and slow links (link.py).
 """
 
 import itertools
@@ -51,8 +53,8 @@ class Call:
             self._last_reply = reply
             self.done.set()
 
-    def result(self):
-        assert self.done.wait(HANG_S), f"{self.op} hangs: no answer and no error in {HANG_S} s"
+    def result(self, hang_s=HANG_S):
+        assert self.done.wait(hang_s), f"{self.op} hangs: no answer and no error in {hang_s} s"
         if "error" in self._last_reply:
             raise CallError(f"{self.op}: {self._last_reply['error']}")
         assert "result" in self._last_reply, "the driver exited"
@@ -77,6 +79,7 @@ class Driver:
             raise cluster.NotHere(f"the {language} client cannot be installed")
         installed.check_returncode()
         environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
+        directory.mkdir(parents=True, exist_ok=True)
         with open(directory / f"{language}.log", "wb") as log:
             self._process = subprocess.Popen([*cluster.DIE_WITH_PARENT, *installed.stdout.splitlines()], env=environment,
                                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, encoding="utf-8")

@@ -22,12 +22,13 @@ def add_selection(parser, flag, names):
     parser.add_argument(flag, nargs="+", choices=list(names), default=list(names), metavar="NAME", help=", ".join(names))
 
 
-def argument_parser(description):
+def argument_parser(description, languages=LANGUAGES):
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--member", default=cluster.OURS, help="a kind (tests/lib/cluster.py) or a program")
     parser.add_argument("--proxy", type=os.path.abspath, help="the proxy program")
     parser.add_argument("--seed", type=int, default=seeds.choose())
-    add_selection(parser, "--clients", LANGUAGES)
+    if languages:
+        add_selection(parser, "--clients", languages)
     return parser
 
 

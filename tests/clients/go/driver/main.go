@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"strings"
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -21,6 +22,10 @@ type request struct {
 	Prefix                   string
 	Prefixes                 []string
 	Lease                    clientv3.LeaseID `json:",string"`
+
+	Target        string // of a link
+	DelayMs, Rate int64
+	Settings      settings // of a workload
 }
 
 type object = map[string]any
@@ -37,6 +42,16 @@ func (r request) send(kind string, value any) {
 		os.Exit(1)
 	}
 }
+
+func (r request) reply(result any, err error) {
+	if err != nil {
+		r.send("error", err.Error())
+	} else {
+		r.send("result", result)
+	}
+}
+
+func (r request) unknown() error { return fmt.Errorf("unknown operation %q", r.Op) }
 
 func entry(kv *mvccpb.KeyValue) []any {
 	if kv == nil {
@@ -151,15 +166,20 @@ func execute(c *clientv3.Client, r request) (any, error) {
 	case "close":
 		return true, c.Close()
 	}
-	return nil, fmt.Errorf("unknown operation %q", r.Op)
+	return nil, r.unknown()
 }
 
 func main() {
+	controls := map[string]func(request) (any, error){"link": controlLink, "workload": controlWorkload}
 	clients := map[string]*clientv3.Client{}
 	input := json.NewDecoder(os.Stdin)
 	for input.More() {
 		var r request
 		err := input.Decode(&r)
+		if family, _, _ := strings.Cut(r.Op, "-"); err == nil && controls[family] != nil {
+			go func() { r.reply(controls[family](r)) }()
+			continue
+		}
 		if err == nil && clients[r.Endpoint] == nil {
 			clients[r.Endpoint], err = clientv3.NewFromURL(r.Endpoint)
 		}
@@ -170,12 +190,6 @@ func main() {
 		if r.Op == "close" {
 			delete(clients, r.Endpoint)
 		}
-		go func() {
-			if result, err := execute(client, r); err != nil {
-				r.send("error", err.Error())
-			} else {
-				r.send("result", result)
-			}
-		}()
+		go func() { r.reply(execute(client, r)) }()
 	}
 }

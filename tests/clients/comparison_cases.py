@@ -1,0 +1,99 @@
+"""The cases of comparison_test.py: fixed ones for known faults, drawn ones, and the failures that are expected."""
+
+import dataclasses
+import itertools
+import random
+import typing
+from collections.abc import Iterator, Sequence
+
+from tests.clients.outages import OUTAGES
+from tests.clients.workloads import WORKLOADS, Case, Problem
+from tests.lib import cluster
+
+DELAYS_MS = (0, 20, 100)
+CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES), "users": ("no", "yes"),
+           "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
+
+# Release 0.4.0 fails each of these.
+REGRESSIONS = {
+    "D1-renewals": Case("keep-alive", 400, delay_ms=20, ttl_s=10),
+    "D2-rest-renewals": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10),
+    "D2-rest-renewals-etcd": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10,
+                                  members=cluster.ETCD_37),
+    "D3-put": Case("put-delete", fault="restart"),
+    "D3-watch": Case("watch-leader", fault="unreachable"),
+    "D3-mirrored-watch": Case("watch-leader", 10, fault="restart"),
+    "D4-create": Case("watch-pipeline", 1000, keys="scattered", delay_ms=100),
+    "D4-cancel": Case("watch-cancel", 1000, keys="scattered", delay_ms=100),
+}
+
+
+class ExpectedFailure(typing.NamedTuple):
+    """Excuses one problem in one case. Once the fault is fixed, move the case to REGRESSIONS."""
+
+    case: Case
+    detail: str
+    certain: bool  # The test fails if the problem is absent. Otherwise it depends on a race or a random delay in the proxy.
+
+    def covers(self, problem: Problem) -> bool:
+        return self.detail in problem.detail
+
+
+EXPECTED_FAILURES = {
+    # A mirror with a long history is verified so late after a reset that its watchers are told that there is no leader.
+    "C2-reset": ExpectedFailure(Case("watch-rewritten", 20, fault="reset"), "no leader", certain=False),
+    # A quiet key that shares a mirror with a busy one gets no periodic progress notifications.
+    "C6-progress": ExpectedFailure(Case("watch-quiet"), "no progress notification", certain=True),
+    # An event from a member can overtake the mirror that serves the next read.
+    "C7-read-after-event": ExpectedFailure(Case("get-after-event", 2, keys="scattered", delay_ms=20, endpoints="leader", users="yes"),
+                                           "older than its event", certain=False),
+}
+FIXED = REGRESSIONS | {name: expected.case for name, expected in EXPECTED_FAILURES.items()}
+
+
+def parse(text: str) -> Case:
+    """Accepts the name of a fixed case, or what str() makes of any case. Raises ValueError or TypeError."""
+    if text in FIXED:
+        return FIXED[text]
+    given: dict[str, typing.Any] = dict(setting.split("=") for setting in f"workload={text}".split(","))
+    for name, value in given.items():
+        if name not in CHOICES:
+            given[name] = int(value)
+        elif value not in CHOICES[name]:
+            raise ValueError(f"unknown {name} {value}")
+    return Case(**given)
+
+
+def comparable(case: Case) -> bool:
+    """False where a direct client succeeds or fails by chance, so that its outcome is no standard for the proxy."""
+    crowded = case.items > 100 * case.streams
+    # A follower of etcd forwards one renewal of a stream per round trip, so the outcome depends on the member that is picked.
+    if crowded and case.workload.startswith("keep-alive") and case.peer_ms and case.members != cluster.OURS:
+        return False
+    # clientv3 resumes one watch per round trip, in random order, which takes about as long as the deadline or longer.
+    if crowded and case.workload in ("watch", "watch-leader") and case.delay_ms and case.fault != "none":
+        return False
+    # A member refuses a watch that requires a leader if it happens to resume during the election.
+    return not (case.workload == "watch-leader" and case.fault.endswith("-lost"))
+
+
+def deck(chance: random.Random, cards: Sequence[typing.Any]) -> Iterator[typing.Any]:
+    """Yields each card once before it repeats any, so that even a short run covers them all."""
+    while True:
+        yield from chance.sample(cards, len(cards))
+
+
+def draw(seed: int, count: int) -> list[Case]:
+    chance = random.Random(seed)
+    shapes = {name: deck(chance, workload.shapes) for name, workload in WORKLOADS.items() if workload.shapes}
+    conditions: dict[str, Sequence[object]] = {
+        "delay_ms": DELAYS_MS, "peer_ms": DELAYS_MS, "megabits": (0, 0, 2), "members": (cluster.OURS, cluster.OURS, cluster.ETCD_37),
+        **{name: CHOICES[name] for name in ("keys", "fault", "users")}}
+    decks = {name: deck(chance, cards) for name, cards in conditions.items()}
+
+    def with_conditions(plain: Case) -> Case:
+        while not comparable(case := dataclasses.replace(plain, **{name: next(cards) for name, cards in decks.items()})):
+            pass
+        return case
+
+    return [with_conditions(Case(name, *next(shapes[name]))) for name in itertools.islice(deck(chance, list(shapes)), count)]

@@ -1,0 +1,125 @@
+#!/usr/bin/env tests/python
+"""A client behind a proxy with default flags must see no error, lost lease or missing event that a direct client does not see.
+
+Each case (comparison_cases.py) has its own cluster. Both clients run its workload at the same time, over equal links, and
+the same fault hits both.
+"""
+
+import argparse
+import concurrent.futures
+import contextlib
+import pathlib
+import random
+import shutil
+import time
+
+from tests.clients import comparison_cases, support
+from tests.clients.comparison_cases import EXPECTED_FAILURES, FIXED, REGRESSIONS
+from tests.clients.outages import OUTAGES
+from tests.clients.remote_cluster import RemoteCluster
+from tests.clients.workloads import DEADLINE_S, WORKLOADS, Case, Problem, Run
+from tests.lib import cluster
+
+MIRROR_START_S = 1.5  # lets the proxy mirror what the first passes have used; no verdict depends on it
+SHOWN_PROBLEMS = 5
+
+
+def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, stack: contextlib.ExitStack) -> RemoteCluster:
+    kind = options.member if case.members == cluster.OURS else case.members
+    remote = RemoteCluster(kind, directory, stack, WORKLOADS[case.workload].member_flags)
+    if case.users == "yes":
+        remote.enable_users()
+    remote.peer_link.shape(case.peer_ms)
+    leader = remote.leader()
+    members = [each for each in remote.members if case.endpoints in ("all", "leader" if each is leader else "followers")]
+    remote.route("direct", case.delay_ms, case.megabits, members)
+    remote.add_proxy(remote.route("proxied", case.delay_ms, case.megabits, members), options.proxy)
+    return remote
+
+
+def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[list[Problem]]:
+    """Makes passes before, across, during and after the fault. Returns the problems on each route."""
+    drivers = [remote.driver(route.name) for route in remote.routes]
+    stuck: set[Run] = set()  # more passes would only wait for the same deadline again
+
+    def make_pass(run: Run) -> float:
+        seconds = 0.0 if run in stuck else run.make_pass()
+        if seconds >= DEADLINE_S and run.problems():
+            stuck.add(run)
+        return seconds
+
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        runs = list(threads.map(lambda route, driver: Run(case, remote, route, driver, f"/{route.name}/"), remote.routes, drivers))
+        for _ in range(2):
+            pass_s = min(threads.map(make_pass, runs))
+            time.sleep(MIRROR_START_S)
+        if case.fault != "none":
+            outage = OUTAGES[case.fault](remote)
+            across = [threads.submit(make_pass, run) for run in runs]
+            time.sleep(chance.uniform(0, pass_s / 2))
+            for run in runs:
+                run.hold()
+            outage.inject()
+            for run in runs:
+                run.release()
+            during = threads.map(lambda run, earlier: earlier.result() + make_pass(run), runs, across)
+            outage.recover()
+            list(during)
+        if WORKLOADS[case.workload].keeps_leases:
+            time.sleep(case.ttl_s + 1)  # a lease that is no longer renewed expires
+        list(threads.map(make_pass, runs))
+    for route in remote.routes:
+        if route.proxy:
+            route.proxy.check_alive()
+    return [run.problems() for run in runs]
+
+
+def judge(name: str, case: Case, direct: list[Problem], proxied: list[Problem]) -> str:
+    shared = {(problem.kind, problem.operation) for problem in direct}
+    worse = [problem for problem in proxied if (problem.kind, problem.operation) not in shared]
+    expected = EXPECTED_FAILURES.get(name)
+    if any(not (expected and expected.covers(problem)) for problem in worse):
+        return "FAILED (worse behind the proxy)"
+    if direct and case.fault == "none":
+        return "FAILED (without a fault, the direct client must succeed)"
+    if worse:
+        return "expected failure"
+    if expected and expected.certain:
+        return "FAILED (the expected failure is gone)"
+    return "no worse" if proxied else "ok"
+
+
+def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) -> str | None:
+    """Prints the verdict, and returns a line for a failure."""
+    name = next((name for name, fixed in FIXED.items() if fixed == case), str(case))
+    began, details = time.monotonic(), []
+    try:
+        with contextlib.ExitStack() as stack:
+            direct, proxied = exercise(case, deploy(case, options, directory, stack), random.Random(f"{options.seed} {case}"))
+        verdict = judge(name, case, direct, proxied)
+        details = [f"    {side}: {problem}\n" for side, problems in (("direct", direct), ("proxied", proxied))
+                   for problem in problems[:SHOWN_PROBLEMS]]
+    except (AssertionError, OSError, cluster.StartError) as error:
+        verdict = f"FAILED ({support.describe(error)})"
+    print(f"{verdict}: {name}, {time.monotonic() - began:.0f} s\n{''.join(details)}", end="", flush=True)
+    if verdict.startswith("FAILED"):
+        return f"{directory.name}: tests/clients/comparison_test.py --seed {options.seed} {name}"
+    shutil.rmtree(directory)
+    return None
+
+
+def run_cases(options: argparse.Namespace, directory: pathlib.Path, _: contextlib.ExitStack) -> list[str]:
+    fixed = REGRESSIONS if options.no_expected_failures else FIXED
+    cases = options.cases or [*fixed.values(), *comparison_cases.draw(options.seed, options.draw)]
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as threads:
+        return list(filter(None, threads.map(lambda at: compare(cases[at], options, directory / f"case-{at}"), range(len(cases)))))
+
+
+if __name__ == "__main__":
+    parser = support.argument_parser(__doc__, languages=())
+    parser.add_argument("cases", nargs="*", type=comparison_cases.parse, metavar="CASE",
+                        help=f"run only these: a case as printed, such as txn,items=1000,fault=reset, or {', '.join(FIXED)}")
+    parser.add_argument("--draw", type=int, default=126, help="the number of drawn cases (default: %(default)s)")
+    parser.add_argument("--jobs", type=int, default=4, help="the number of concurrent cases (default: %(default)s)")
+    parser.add_argument("--no-expected-failures", action="store_true", help="omit the cases of known faults")
+    support.main(run_cases, parser.parse_args())

@@ -1,0 +1,176 @@
+// Relays with a delay and a limited rate. ../../link.py describes them.
+
+package main
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	chunkBytes     = 16 << 10
+	chunksInFlight = 1024 // per connection and direction
+)
+
+// A direction is one half of the link. All connections share its rate.
+type direction struct {
+	sync.Mutex
+	delay, perByte time.Duration
+	busyUntil      time.Time
+}
+
+func (d *direction) shape(roundTripMs, bitsPerSecond int64) {
+	d.Lock()
+	defer d.Unlock()
+	d.delay, d.perByte = time.Duration(roundTripMs)*time.Millisecond/2, 0
+	if bitsPerSecond > 0 {
+		d.perByte = 8 * time.Second / time.Duration(bitsPerSecond)
+	}
+}
+
+// transmit blocks while the bytes occupy the link, and returns the time at which they arrive.
+func (d *direction) transmit(size int) time.Time {
+	d.Lock()
+	if now := time.Now(); d.busyUntil.Before(now) {
+		d.busyUntil = now
+	}
+	d.busyUntil = d.busyUntil.Add(time.Duration(size) * d.perByte)
+	sent, delay := d.busyUntil, d.delay
+	d.Unlock()
+	time.Sleep(time.Until(sent))
+	return sent.Add(delay)
+}
+
+func (d *direction) carry(from, to *net.TCPConn, count *atomic.Int64) {
+	type chunk struct {
+		data    []byte
+		err     error
+		arrival time.Time
+	}
+	chunks := make(chan *chunk, chunksInFlight)
+	go func() {
+		defer close(chunks)
+		buffer := make([]byte, chunkBytes)
+		for {
+			size, err := from.Read(buffer)
+			count.Add(int64(size))
+			chunks <- &chunk{bytes.Clone(buffer[:size]), err, d.transmit(size)}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	for next := range chunks {
+		time.Sleep(time.Until(next.arrival))
+		if next.err == io.EOF {
+			to.CloseWrite()
+		} else if next.err != nil {
+			abort(to)
+		} else if _, err := to.Write(next.data); err != nil {
+			abort(from)
+		}
+	}
+}
+
+func abort(connection *net.TCPConn) {
+	connection.SetLinger(0)
+	connection.Close()
+}
+
+// A relay is the link's entrance to one server.
+type relay struct {
+	sync.Mutex
+	listener    net.Listener // nil while connections are refused
+	connections map[*net.TCPConn]bool
+	bytes       atomic.Int64
+}
+
+var (
+	outbound, inbound direction
+	relays            sync.Map // by listening address
+)
+
+func relayAt(address string) *relay {
+	found, _ := relays.LoadOrStore(address, &relay{connections: map[*net.TCPConn]bool{}})
+	return found.(*relay)
+}
+
+func (r *relay) open(address, target string) error {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	r.Lock()
+	defer r.Unlock()
+	r.listener = listener
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go r.serve(client.(*net.TCPConn), target)
+		}
+	}()
+	return nil
+}
+
+func (r *relay) serve(client *net.TCPConn, target string) {
+	r.Lock()
+	r.connections[client] = true
+	if r.listener == nil {
+		abort(client)
+	}
+	r.Unlock()
+	defer func() {
+		r.Lock()
+		defer r.Unlock()
+		delete(r.connections, client)
+		client.Close()
+	}()
+	// TCP's handshake takes a round trip.
+	time.Sleep(time.Until(outbound.transmit(0)))
+	time.Sleep(time.Until(inbound.transmit(0)))
+	server, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	var requests sync.WaitGroup
+	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), &r.bytes) })
+	inbound.carry(server.(*net.TCPConn), client, &r.bytes)
+	requests.Wait()
+}
+
+func (r *relay) reset(refuse bool) {
+	r.Lock()
+	defer r.Unlock()
+	if refuse && r.listener != nil {
+		r.listener.Close()
+		r.listener = nil
+	}
+	for connection := range r.connections {
+		abort(connection)
+	}
+}
+
+func controlLink(r request) (any, error) {
+	switch r.Op {
+	case "link-shape":
+		outbound.shape(r.DelayMs, r.Rate)
+		inbound.shape(r.DelayMs, r.Rate)
+	case "link-open":
+		return true, relayAt(r.Endpoint).open(r.Endpoint, r.Target)
+	case "link-reset", "link-refuse":
+		relayAt(r.Endpoint).reset(r.Op == "link-refuse")
+	case "link-bytes":
+		return relayAt(r.Endpoint).bytes.Load(), nil
+	default:
+		return nil, r.unknown()
+	}
+	return true, nil
+}

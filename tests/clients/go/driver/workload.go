@@ -1,0 +1,251 @@
+// Runs a workload and records the problems that its application sees. ../../workloads.py describes the operations.
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+)
+
+// The kinds of problem.
+const (
+	failedCall   = "error"
+	lostLease    = "lost lease"
+	missingEvent = "missing event"
+	wrongAnswer  = "wrong answer"
+)
+
+const (
+	opsPerTxn = 100
+	longTTL   = 600 // for leases that are not meant to expire
+	retryWait = 200 * time.Millisecond
+)
+
+var (
+	smallValue = strings.Repeat("v", 64)
+	// Calls that bypass clientv3 wait for a connection, as its own do.
+	waitForReady = grpc.WaitForReady(true)
+)
+
+// Each function prepares its workload and returns one pass over the items.
+var workloads = map[string]func(*run) func(){
+	"get": gets, "serializable-get": serializableGets, "list": lists, "range-stream": rangeStreams,
+	"put-delete": putsAndDeletes, "txn": txns, "compact": compactions, "status": statuses,
+	"lease": leaseLifecycles, "keep-alive": keepAlives, "keep-alive-pipeline": pipelinedKeepAlives,
+	"watch": watches, "watch-leader": leaderWatches, "watch-cancel": canceledWatches, "watch-pipeline": pipelinedWatches,
+	"watch-replay": replayedWatches, "watched-get": watchedGets,
+	"watch-rewritten": rewrittenWatches, "watch-quiet": quietWatches, "get-after-event": getsAfterEvents,
+	"lock": locks, "election": elections, "rest": restCalls, "rest-keep-alive": restKeepAlives,
+}
+
+type settings struct {
+	Name, Prefix, User, Password string
+	Endpoints, Members           []string
+	Items, Streams               int
+	TTL, DeadlineS               int64
+	Scattered                    bool
+}
+
+type problem struct{ kind, operation, detail string }
+
+type run struct {
+	settings
+	ctx     context.Context
+	stop    context.CancelFunc
+	clients []*clientv3.Client
+	writer  *clientv3.Client // another application, which reaches the members without a link or a proxy
+	pass    func()
+	passes  int // completed so far
+
+	gate   sync.RWMutex // locked while a fault is injected
+	faults atomic.Int64
+
+	mutex    sync.Mutex
+	problems map[problem]int
+}
+
+func (r *run) deadline() time.Duration { return time.Duration(r.DeadlineS) * time.Second }
+
+// directory contains the keys of one stream.
+func (r *run) directory(stream int) string { return fmt.Sprintf("%s%d/", r.Prefix, stream) }
+
+func (r *run) key(item int) string {
+	key := fmt.Sprintf("%s%04d", r.directory(item%r.Streams), item)
+	if r.Scattered {
+		key += "/key"
+	}
+	return key
+}
+
+// freshKey is not affected by a write of an earlier pass whose outcome is unknown.
+func (r *run) freshKey(item int) string { return fmt.Sprintf("%s-%d", r.key(item), r.passes) }
+
+func (r *run) itemsOf(stream int) (items []int) {
+	for item := stream; item < r.Items; item += r.Streams {
+		items = append(items, item)
+	}
+	return items
+}
+
+func concurrently(count int, body func(int)) {
+	var group sync.WaitGroup
+	for i := range count {
+		group.Go(func() { body(i) })
+	}
+	group.Wait()
+}
+
+// eachItem returns a pass that handles all items at once.
+func (r *run) eachItem(body func(c *clientv3.Client, item int)) func() {
+	return func() { concurrently(r.Items, func(item int) { body(r.clients[item%r.Streams], item) }) }
+}
+
+func (r *run) eachStream(body func(c *clientv3.Client, stream int)) func() {
+	return func() { concurrently(r.Streams, func(stream int) { body(r.clients[stream], stream) }) }
+}
+
+func (r *run) report(kind, operation, detail string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.problems[problem{kind, operation, detail}]++
+}
+
+func (r *run) expect(condition bool, operation, otherwise string) {
+	if !condition {
+		r.report(wrongAnswer, operation, otherwise)
+	}
+}
+
+// retried makes a call that its client repeats by itself, so no fault excuses an error.
+func retried[T any](r *run, operation string, call func(context.Context) (T, error)) (T, bool) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.deadline())
+	defer cancel()
+	response, err := call(ctx)
+	if err != nil {
+		r.report(failedCall, operation, err.Error())
+	}
+	return response, err == nil
+}
+
+// once makes a call that no client repeats: a write or a raw stream. If it is in flight at a fault, it may fail, but not hang.
+func once[T any](r *run, operation string, call func(context.Context) (T, error)) (T, bool) {
+	r.gate.RLock()
+	faults := r.faults.Load()
+	r.gate.RUnlock()
+	expiry := time.Now().Add(r.deadline())
+	ctx, cancel := context.WithDeadline(r.ctx, expiry)
+	defer cancel()
+	response, err := call(ctx)
+	if err != nil && (r.faults.Load() == faults || time.Now().After(expiry)) {
+		r.report(failedCall, operation, err.Error())
+	}
+	return response, err == nil
+}
+
+// insist repeats a call of the writer until it succeeds. The writer is not under test, so its failure ends the driver.
+func insist[T any](r *run, call func(context.Context) (T, error)) T {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*r.deadline())
+	defer cancel()
+	for {
+		response, err := call(ctx)
+		if err == nil {
+			return response
+		}
+		if ctx.Err() != nil {
+			panic(err)
+		}
+		time.Sleep(retryWait)
+	}
+}
+
+// writeAll has the writer put every item's key at least once, and returns each item's revision.
+func (r *run) writeAll(value string) (revisions []int64) {
+	var puts []clientv3.Op
+	for item := range r.Items {
+		puts = append(puts, clientv3.OpPut(r.key(item), value))
+	}
+	for batch := range slices.Chunk(puts, opsPerTxn) {
+		response := insist(r, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+			return r.writer.Txn(ctx).Then(batch...).Commit()
+		})
+		revisions = append(revisions, slices.Repeat([]int64{response.Header.Revision}, len(batch))...)
+	}
+	return revisions
+}
+
+func (r *run) longLease() int64 {
+	return int64(insist(r, func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
+		return r.writer.Grant(ctx, longTTL)
+	}).ID)
+}
+
+func (r *run) connect(endpoints []string) *clientv3.Client {
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: endpoints, Username: r.User, Password: r.Password, DialTimeout: r.deadline(), Logger: zap.NewNop(),
+	})
+	if err == nil {
+		_, err = client.MemberList(r.ctx)
+	}
+	if err != nil {
+		panic(err)
+	}
+	context.AfterFunc(r.ctx, func() { client.Close() })
+	return client
+}
+
+func prepare(given settings) *run {
+	r := &run{settings: given, problems: map[problem]int{}, clients: make([]*clientv3.Client, given.Streams)}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.writer = r.connect(r.Members)
+	if !strings.HasPrefix(r.Name, "rest") {
+		concurrently(r.Streams, func(stream int) { r.clients[stream] = r.connect(r.Endpoints) })
+	}
+	r.pass = workloads[r.Name](r)
+	return r
+}
+
+func (r *run) problemRows() [][]any {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	rows := [][]any{}
+	for each, count := range r.problems {
+		rows = append(rows, []any{each.kind, each.operation, each.detail, count})
+	}
+	return rows
+}
+
+var currentRun atomic.Pointer[run]
+
+func controlWorkload(command request) (any, error) {
+	r := currentRun.Load()
+	switch command.Op {
+	case "workload-prepare":
+		currentRun.Store(prepare(command.Settings))
+	case "workload-pass":
+		began := time.Now()
+		r.pass()
+		r.passes++
+		return time.Since(began).Seconds(), nil
+	case "workload-hold":
+		r.gate.Lock()
+		r.faults.Add(1)
+	case "workload-release":
+		r.gate.Unlock()
+	case "workload-stop":
+		r.stop()
+	case "workload-problems":
+		return r.problemRows(), nil
+	default:
+		return nil, command.unknown()
+	}
+	return true, nil
+}

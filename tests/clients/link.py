@@ -1,0 +1,37 @@
+"""A network link to some servers on loopback, with a delay and a rate that all its connections share.
+
+Unlike lib/relay.py, it keeps any number of messages in flight, and it can refuse and reset connections. Unlike
+network/slow_link.py, it needs no privileges, but it does not model packet loss or TCP's congestion control.
+"""
+
+from collections.abc import Iterable
+
+from tests.clients.drivers import Driver
+from tests.lib import cluster
+
+
+class Link:
+    """Needs a Go driver of its own. `entrances` maps each server's endpoint to the one that leads to it over the link."""
+
+    def __init__(self, driver: Driver, servers: Iterable[str]) -> None:
+        self._driver = driver
+        self.entrances = {server: f"127.0.0.1:{cluster.free_port()}" for server in servers}
+        for server in self.entrances:
+            self.open(server)
+
+    def shape(self, round_trip_ms: int, megabits: int = 0) -> None:
+        """The rate is per second and direction; 0 is unlimited."""
+        self._driver.call("", "link-shape", delayMs=round_trip_ms, rate=megabits * 1_000_000).result()
+
+    def open(self, server: str) -> None:
+        self._driver.call(self.entrances[server], "link-open", target=server).result()
+
+    def reset(self, server: str) -> None:
+        self._driver.call(self.entrances[server], "link-reset").result()
+
+    def refuse(self, server: str) -> None:
+        """Resets the connections, and refuses new ones until open()."""
+        self._driver.call(self.entrances[server], "link-refuse").result()
+
+    def bytes_carried(self, server: str) -> int:
+        return self._driver.call(self.entrances[server], "link-bytes").result()
