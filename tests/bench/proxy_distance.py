@@ -29,9 +29,8 @@ Times = dict[str, list[float]]  # the seconds per pass in each round, by route; 
 
 
 def passes_of(case: Case) -> int:
-    if WORKLOADS[case.workload].keeps_leases or case.workload == "watch-cancel":
-        return 1  # only the first pass handles all items
-    return 3 if case.items == 1 else 1
+    """Short passes are repeated, unless the first one does all the work."""
+    return 3 if case.items == 1 and not WORKLOADS[case.workload].keeps_leases else 1
 
 
 def measure(cases: list[Case], member: str, proxies: dict[str, str], rounds: int) -> dict[Case, Times]:
@@ -91,7 +90,8 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     other, program = bench.peer(options.vs)
     member = bench.shipped(options)
-    proxies = {OURS: bench.shipped(options, OURS), other.replace("etcd", "etcd grpc-proxy") if bench.is_etcd(other) else "Earlier": program}
+    other = other.replace("etcd", "etcd grpc-proxy") if bench.is_etcd(other) else f"earlier {other}"
+    proxies = {OURS: bench.shipped(options, OURS), other: program}
     results: dict[Case, Times] = {}
     for name, workload in WORKLOADS.items():
         if workload.shapes and re.search(options.only, name):
@@ -104,8 +104,8 @@ def main() -> None:
              *(bench.verdict(f"{case.workload}, {case.items} on {case.streams}", value, TARGET, at_least=False)
                for case, value in ratios.items() if value > TARGET or value == max(ratios.values()))]
     facts = [f"{options.delay_ms} ms to three members; time to handle every item once; median of {options.rounds} rounds",
-             f'"fails" is an error, or no response within {DEADLINE_S} s']
-    bench.finish(publish.DISTANCE, facts, lines, options.record)
+             f'a time above {SLOW_S} s is measured once; "fails" is an unsupported call, an error, or no response in {DEADLINE_S} s']
+    bench.finish(publish.DISTANCE if bench.is_etcd(other) else f"{publish.DISTANCE} beside {other}", facts, lines, options.record)
 
 
 if __name__ == "__main__":

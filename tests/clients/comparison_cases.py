@@ -45,7 +45,7 @@ EXPECTED_FAILURES = {
     # A quiet key that shares a mirror with a busy one gets no periodic progress notifications.
     "C6-progress": ExpectedFailure(Case("watch-quiet"), "no progress notification", certain=True),
     # An event from a member can overtake the mirror that serves the next read.
-    "C7-read-after-event": ExpectedFailure(Case("get-after-event", 2, keys="scattered", delay_ms=20, endpoints="leader", users="yes"),
+    "C7-read-after-event": ExpectedFailure(Case("get-after-event", endpoints="leader", users="yes"),
                                            "older than its event", certain=False),
 }
 FIXED = REGRESSIONS | {name: expected.case for name, expected in EXPECTED_FAILURES.items()}
@@ -69,6 +69,12 @@ def comparable(case: Case) -> bool:
     crowded = case.items > 100 * case.streams
     # A follower of etcd forwards one renewal of a stream per round trip, so the outcome depends on the member that is picked.
     if crowded and case.workload.startswith("keep-alive") and case.peer_ms and case.members != cluster.OURS:
+        return False
+    # It also dials the leader for each renewal and TimeToLive. Thousands of those at once can time out on a small machine.
+    if case.workload == "lease" and case.items > 1 and case.members != cluster.OURS:
+        return False
+    # With hundreds of waiters, some of etcd's Lock calls do not return.
+    if case.workload == "lock" and case.items > 1 and case.members != cluster.OURS:
         return False
     # clientv3 resumes one watch per round trip, in random order, which takes about as long as the deadline or longer.
     if crowded and case.workload in ("watch", "watch-leader") and case.delay_ms and case.fault != "none":

@@ -1,7 +1,7 @@
 """The workloads that compare routes to the members. The Go driver implements them in go/driver/workload_*.go.
 
 A workload spreads its items (keys, leases, watches or locks) over its streams. A stream is one client with its own
-connections. A pass handles every item once, concurrently.
+connections. A pass handles every item once: all at the same time, or 200 at a time in lease, lock and election.
 """
 
 import dataclasses

@@ -26,6 +26,7 @@ const (
 
 const (
 	opsPerTxn = 100
+	poolSize  = 200
 	longTTL   = 600 // for leases that are not meant to expire
 	retryWait = 200 * time.Millisecond
 )
@@ -109,6 +110,16 @@ func (r *run) eachItem(body func(c *clientv3.Client, item int)) func() {
 	return func() { concurrently(r.Items, func(item int) { body(r.clients[item%r.Streams], item) }) }
 }
 
+// eachItemPooled is for calls that cost etcd a connection or a watch each. With a thousand at once, it would time out by itself.
+func (r *run) eachItemPooled(body func(c *clientv3.Client, item int)) func() {
+	slots := make(chan struct{}, poolSize)
+	return r.eachItem(func(c *clientv3.Client, item int) {
+		slots <- struct{}{}
+		body(c, item)
+		<-slots
+	})
+}
+
 func (r *run) eachStream(body func(c *clientv3.Client, stream int)) func() {
 	return func() { concurrently(r.Streams, func(stream int) { body(r.clients[stream], stream) }) }
 }
@@ -182,10 +193,15 @@ func (r *run) writeAll(value string) (revisions []int64) {
 	return revisions
 }
 
-func (r *run) longLease() int64 {
-	return int64(insist(r, func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
-		return r.writer.Grant(ctx, longTTL)
-	}).ID)
+// longLeases has the writer grant one lease per item.
+func (r *run) longLeases() []int64 {
+	leases := make([]int64, r.Items)
+	concurrently(r.Items, func(item int) {
+		leases[item] = int64(insist(r, func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
+			return r.writer.Grant(ctx, longTTL)
+		}).ID)
+	})
+	return leases
 }
 
 func (r *run) connect(endpoints []string) *clientv3.Client {

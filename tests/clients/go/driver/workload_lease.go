@@ -32,7 +32,7 @@ func (r *run) expectRegistered(c *clientv3.Client) {
 }
 
 func leaseLifecycles(r *run) func() {
-	return r.eachItem(func(c *clientv3.Client, item int) {
+	return r.eachItemPooled(func(c *clientv3.Client, item int) {
 		id, ok := r.register(c, r.freshKey(item), longTTL)
 		if !ok {
 			return
@@ -85,8 +85,7 @@ func keepAlives(r *run) func() {
 
 // pipelinedKeepAlives sends all renewals of a stream without waiting, and expects the responses in the same order.
 func pipelinedKeepAlives(r *run) func() {
-	leases := make([]int64, r.Items)
-	concurrently(r.Items, func(item int) { leases[item] = r.longLease() })
+	leases := r.longLeases()
 	return r.eachStream(func(c *clientv3.Client, stream int) {
 		once(r, "LeaseKeepAlive", func(ctx context.Context) (any, error) {
 			call, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx, waitForReady)

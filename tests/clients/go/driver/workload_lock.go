@@ -55,9 +55,9 @@ func (r *run) invoke(c *clientv3.Client, method string, fields ...any) (string, 
 
 // locks passes each lock from one holder to a second one, which waits for it.
 func locks(r *run) func() {
-	first, second := r.longLease(), r.longLease()
-	return r.eachItem(func(c *clientv3.Client, item int) {
-		key, ok := r.invoke(c, lockService+"Lock", r.freshKey(item), first)
+	first, second := r.longLeases(), r.longLeases()
+	return r.eachItemPooled(func(c *clientv3.Client, item int) {
+		key, ok := r.invoke(c, lockService+"Lock", r.freshKey(item), first[item])
 		if !ok {
 			return
 		}
@@ -65,7 +65,7 @@ func locks(r *run) func() {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			if key, ok := r.invoke(c, lockService+"Lock", r.freshKey(item), second); ok {
+			if key, ok := r.invoke(c, lockService+"Lock", r.freshKey(item), second[item]); ok {
 				r.expect(released.Load(), "Lock", "the lock has two holders")
 				r.invoke(c, lockService+"Unlock", key)
 			}
@@ -80,10 +80,10 @@ func locks(r *run) func() {
 }
 
 func elections(r *run) func() {
-	lease := r.longLease()
-	return r.eachItem(func(c *clientv3.Client, item int) {
+	leases := r.longLeases()
+	return r.eachItemPooled(func(c *clientv3.Client, item int) {
 		name := r.freshKey(item)
-		leadership, ok := r.invoke(c, electionService+"Campaign", name, lease, "elected")
+		leadership, ok := r.invoke(c, electionService+"Campaign", name, leases[item], "elected")
 		if !ok {
 			return
 		}

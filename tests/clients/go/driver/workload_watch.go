@@ -184,12 +184,12 @@ func quietWatches(r *run) func() {
 func getsAfterEvents(r *run) func() {
 	watchers := r.watchAll(r.ctx)
 	return r.eachItem(func(c *clientv3.Client, item int) {
-		for range 50 {
+		for range 30 {
 			revision := r.write(r.key(item))
 			if !watchers[item].await(revision) {
 				return
 			}
-			for range 3 { // A proxy mirrors only keys that are read more often than written.
+			for range 12 { // A proxy mirrors only keys that are read more often than written.
 				if got, ok := r.get(c, r.key(item), clientv3.WithSerializable()); ok {
 					r.expect(len(got.Kvs) == 1 && got.Kvs[0].ModRevision >= revision, "Range", "the key is older than its event")
 				}
