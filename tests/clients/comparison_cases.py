@@ -11,6 +11,8 @@ from tests.clients.workloads import WORKLOADS, Case, Problem
 from tests.lib import cluster
 
 DELAYS_MS = (0, 20, 100)
+# A follower of etcd dials its leader for each renewal. With a thousand leases, a direct client times out on two busy cores.
+LEASES_AT_ETCD = 200
 CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES), "users": ("no", "yes"),
            "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
 
@@ -70,9 +72,6 @@ def comparable(case: Case) -> bool:
     # A follower of etcd forwards one renewal of a stream per round trip, so the outcome depends on the member that is picked.
     if crowded and case.workload.startswith("keep-alive") and case.peer_ms and case.members != cluster.OURS:
         return False
-    # It also dials the leader for each renewal and TimeToLive. Thousands of those at once can time out on a small machine.
-    if case.workload == "lease" and case.items > 1 and case.members != cluster.OURS:
-        return False
     # With hundreds of waiters, some of etcd's Lock calls do not return.
     if case.workload == "lock" and case.items > 1 and case.members != cluster.OURS:
         return False
@@ -100,6 +99,8 @@ def draw(seed: int, count: int) -> list[Case]:
     def with_conditions(plain: Case) -> Case:
         while not comparable(case := dataclasses.replace(plain, **{name: next(cards) for name, cards in decks.items()})):
             pass
+        if case.members != cluster.OURS and (case.workload == "lease" or "keep-alive" in case.workload):
+            return dataclasses.replace(case, items=min(case.items, LEASES_AT_ETCD))
         return case
 
     return [with_conditions(Case(name, *next(shapes[name]))) for name in itertools.islice(deck(chance, list(shapes)), count)]

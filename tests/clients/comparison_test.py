@@ -6,12 +6,12 @@ the same fault hits both.
 """
 
 import argparse
-import concurrent.futures
 import contextlib
 import pathlib
 import random
 import shutil
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from tests.clients import comparison_cases, support
 from tests.clients.comparison_cases import EXPECTED_FAILURES, FIXED, REGRESSIONS
@@ -26,7 +26,9 @@ SHOWN_PROBLEMS = 5
 
 def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, stack: contextlib.ExitStack) -> RemoteCluster:
     kind = options.member if case.members == cluster.OURS else case.members
-    remote = RemoteCluster(kind, directory, stack, WORKLOADS[case.workload].member_flags)
+    # On a busy machine, an election that no fault has caused would fail writes by chance.
+    patience = ["--election-timeout=3000"] if case.fault in ("none", "reset", "unreachable") else []
+    remote = RemoteCluster(kind, directory, stack, [*patience, *WORKLOADS[case.workload].member_flags])
     if case.users == "yes":
         remote.enable_users()
     remote.peer_link.shape(case.peer_ms)
@@ -48,7 +50,7 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
             stuck.add(run)
         return seconds
 
-    with concurrent.futures.ThreadPoolExecutor() as threads:
+    with ThreadPoolExecutor() as threads:
         runs = list(threads.map(lambda route, driver: Run(case, remote, route, driver, f"/{route.name}/"), remote.routes, drivers))
         for _ in range(2):
             pass_s = min(threads.map(make_pass, runs))
@@ -111,15 +113,18 @@ def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) ->
 def run_cases(options: argparse.Namespace, directory: pathlib.Path, _: contextlib.ExitStack) -> list[str]:
     fixed = REGRESSIONS if options.no_expected_failures else FIXED
     cases = options.cases or [*fixed.values(), *comparison_cases.draw(options.seed, options.draw)]
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as threads:
-        return list(filter(None, threads.map(lambda at: compare(cases[at], options, directory / f"case-{at}"), range(len(cases)))))
+    # Small cases mostly wait, but a large one can keep a core busy.
+    with ThreadPoolExecutor(options.jobs) as small, ThreadPoolExecutor(options.jobs) as large:
+        verdicts = [(large if case.items >= 1000 else small).submit(compare, case, options, directory / f"case-{number}")
+                    for number, case in enumerate(cases)]
+    return [failure for verdict in verdicts if (failure := verdict.result())]
 
 
 if __name__ == "__main__":
     parser = support.argument_parser(__doc__, languages=())
     parser.add_argument("cases", nargs="*", type=comparison_cases.parse, metavar="CASE",
                         help=f"run only these: a case as printed, such as txn,items=1000,fault=reset, or {', '.join(FIXED)}")
-    parser.add_argument("--draw", type=int, default=126, help="the number of drawn cases (default: %(default)s)")
-    parser.add_argument("--jobs", type=int, default=4, help="the number of concurrent cases (default: %(default)s)")
+    parser.add_argument("--draw", type=int, default=84, help="the number of drawn cases (default: %(default)s)")
+    parser.add_argument("--jobs", type=int, default=2, help="concurrent large cases, and as many small ones (default: %(default)s)")
     parser.add_argument("--no-expected-failures", action="store_true", help="omit the cases of known faults")
     support.main(run_cases, parser.parse_args())

@@ -118,13 +118,13 @@ func pipelinedWatches(r *run) func() {
 				if response.Canceled {
 					return nil, errors.New(response.CancelReason)
 				}
-				r.expect(response.Created && response.WatchId == int64(i), "Watch", "the responses are out of order")
+				r.expect(response.Created && response.WatchId == int64(i), "Watch", "the creations are out of order")
 				cancellations = append(cancellations, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
 					CancelRequest: &pb.WatchCancelRequest{WatchId: response.WatchId}}})
 			}
 			canceled, err := exchange(call, cancellations)
 			for i, response := range canceled {
-				r.expect(response.Canceled && response.WatchId == created[i].WatchId, "Watch", "the responses are out of order")
+				r.expect(response.Canceled && response.WatchId == created[i].WatchId, "Watch", "the cancellations are out of order")
 			}
 			return nil, err
 		})
