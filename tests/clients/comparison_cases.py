@@ -13,8 +13,8 @@ from tests.lib import cluster
 DELAYS_MS = (0, 20, 100)
 # A follower of etcd dials its leader for each renewal. With a thousand leases, a direct client times out on two busy cores.
 LEASES_AT_ETCD = 200
-CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES), "users": ("no", "yes"),
-           "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
+CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES),
+           "users": ("no", "yes", "jwt"), "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
 
 # Release 0.4.0 fails each of these.
 REGRESSIONS = {
@@ -27,6 +27,7 @@ REGRESSIONS = {
     "D3-mirrored-watch": Case("watch-leader", 10, fault="restart"),
     "D4-create": Case("watch-pipeline", 1000, keys="scattered", delay_ms=100),
     "D4-cancel": Case("watch-cancel", 1000, keys="scattered", delay_ms=100),
+    "full-link": Case("range-stream", 1000, 50, delay_ms=20, megabits=2),
 }
 
 
@@ -75,6 +76,9 @@ def comparable(case: Case) -> bool:
     # With hundreds of waiters, some of etcd's Lock calls do not return.
     if case.workload == "lock" and case.items > 1 and case.members != cluster.OURS:
         return False
+    # etcd can refuse a simple token that another member has just issued, and clientv3 logs in for every stream.
+    if case.users == "yes" and case.members != cluster.OURS and not case.workload.startswith("rest"):
+        return False
     # clientv3 resumes one watch per round trip, in random order, which takes about as long as the deadline or longer.
     if crowded and case.workload in ("watch", "watch-leader") and case.delay_ms and case.fault != "none":
         return False
@@ -93,7 +97,7 @@ def draw(seed: int, count: int) -> list[Case]:
     shapes = {name: deck(chance, workload.shapes) for name, workload in WORKLOADS.items() if workload.shapes}
     conditions: dict[str, Sequence[object]] = {
         "delay_ms": DELAYS_MS, "peer_ms": DELAYS_MS, "megabits": (0, 0, 2), "members": (cluster.OURS, cluster.OURS, cluster.ETCD_37),
-        **{name: CHOICES[name] for name in ("keys", "fault", "users")}}
+        "keys": CHOICES["keys"], "fault": CHOICES["fault"], "users": ("no", *CHOICES["users"])}
     decks = {name: deck(chance, cards) for name, cards in conditions.items()}
 
     def with_conditions(plain: Case) -> Case:

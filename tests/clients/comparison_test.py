@@ -26,10 +26,18 @@ SHOWN_PROBLEMS = 5
 
 def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, stack: contextlib.ExitStack) -> RemoteCluster:
     kind = options.member if case.members == cluster.OURS else case.members
+    flags = list(WORKLOADS[case.workload].member_flags)
     # On a busy machine, an election that no fault has caused would fail writes by chance.
-    patience = ["--election-timeout=3000"] if case.fault in ("none", "reset", "unreachable") else []
-    remote = RemoteCluster(kind, directory, stack, [*patience, *WORKLOADS[case.workload].member_flags])
-    if case.users == "yes":
+    if case.fault in ("none", "reset", "unreachable"):
+        flags.append("--election-timeout=3000")
+    if case.members != cluster.OURS:
+        flags.append("--log-level=error")  # etcd logs every slow request, which makes it slower still
+    if case.users == "jwt":
+        directory.mkdir()
+        (directory / "jwt.key").write_text("a made-up key that signs the test's tokens")
+        flags.append(f"--auth-token=jwt,priv-key={directory}/jwt.key,sign-method=HS256")
+    remote = RemoteCluster(kind, directory, stack, flags)
+    if case.users != "no":
         remote.enable_users()
     remote.peer_link.shape(case.peer_ms)
     leader = remote.leader()

@@ -64,7 +64,7 @@ class Case:
     peer_ms: int = 0  # between them
     megabits: int = 0  # to the members; 0 is unlimited
     fault: str = "none"  # or one of outages.OUTAGES
-    users: str = "no"  # or "yes"
+    users: str = "no"  # or "yes", with simple tokens, or "jwt"
     members: str = "ours"  # or another of cluster.KINDS
     endpoints: str = "all"  # or "followers" or "leader"
     ttl_s: int = 20  # two thirds of it outlast an outage and gRPC's backoff
@@ -91,7 +91,7 @@ class Run:
                  deadline_s: int = DEADLINE_S) -> None:
         self._driver = driver
         workload = WORKLOADS[case.workload]
-        login = {"user": workload.user, "password": PASSWORD} if case.users == "yes" else {}
+        login = {"user": workload.user, "password": PASSWORD} if case.users != "no" else {}
         if workload.keeps_watches and case.items > 100 * case.streams:
             route.link.shape(0)  # or the preparation alone would take minutes
         self._call("prepare", settings={

@@ -162,7 +162,7 @@ func once[T any](r *run, operation string, call func(context.Context) (T, error)
 	return response, err == nil
 }
 
-// insist repeats a call of the writer until it succeeds. The writer is not under test, so its failure ends the driver.
+// insist repeats a call without which the workload cannot continue. If it keeps failing, the driver exits.
 func insist[T any](r *run, call func(context.Context) (T, error)) T {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*r.deadline())
 	defer cancel()
@@ -204,18 +204,21 @@ func (r *run) longLeases() []int64 {
 	return leases
 }
 
+// connect returns a client that has logged in and made a call. Failed attempts on the route under test are problems.
 func (r *run) connect(endpoints []string) *clientv3.Client {
-	client, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints, Username: r.User, Password: r.Password, DialTimeout: r.deadline(), Logger: zap.NewNop(),
+	return insist(r, func(ctx context.Context) (*clientv3.Client, error) {
+		client, err := clientv3.New(clientv3.Config{
+			Endpoints: endpoints, Username: r.User, Password: r.Password, DialTimeout: r.deadline(), Logger: zap.NewNop(),
+		})
+		if err == nil {
+			context.AfterFunc(r.ctx, func() { client.Close() })
+			_, err = client.MemberList(ctx)
+		}
+		if err != nil && slices.Equal(endpoints, r.Endpoints) {
+			r.report(failedCall, "connect", err.Error())
+		}
+		return client, err
 	})
-	if err == nil {
-		_, err = client.MemberList(r.ctx)
-	}
-	if err != nil {
-		panic(err)
-	}
-	context.AfterFunc(r.ctx, func() { client.Close() })
-	return client
 }
 
 func prepare(given settings) *run {

@@ -91,6 +91,9 @@ func replayedWatches(r *run) func() {
 		defer w.cancel()
 		if w.await(last) {
 			w.awaitProgress(last, func() {
+				if r.faults.Load() > 0 { // A resumed watch starts at the next revision, and gets no progress until that exists.
+					r.write("/elsewhere")
+				}
 				retried(r, "Watch", func(ctx context.Context) (any, error) { return nil, c.RequestProgress(ctx) })
 			})
 		}
