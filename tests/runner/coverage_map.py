@@ -44,7 +44,7 @@ ROWS = {
     "common/metrics": "e2e/metrics e2e/references compatibility/metrics conformance/member-metrics dashboards/prometheus",
     "common/net": f"{REQUEST_PATH} e2e/tls e2e/wildcards e2e/socket_activation e2e/gateway network/brief",
     "common/otlp": "e2e/secrets",
-    "common/rpc": f"{HTTP} {MEMORY} e2e/proxy_faults conformance/member-grpc-etcd-3.7",
+    "common/rpc": f"{HTTP} {MEMORY} e2e/proxy_faults e2e/slow_transfers e2e/upstreams conformance/member-grpc-etcd-3.7",
     "common/sim": "sim/*",
     "common/tls": "e2e/tls e2e/certificate_* e2e/renewal e2e/credentials",
     "common/trace": "e2e/debug_pages",
@@ -101,15 +101,15 @@ ROWS = {
     "proxy/limits": f"{REQUEST_PATH} e2e/strangers e2e/routes",
     "proxy/locks": "clients/*-brief e2e/namespace e2e/certificate_waits",
     "proxy/mirror": f"{REQUEST_PATH} e2e/*mirror* e2e/restore e2e/watch_contract e2e/proxy_idle_watchers e2e/proxy_large_events "
-                    "e2e/auth_changes_defaults conformance/mirror-*",
+                    "e2e/auth_changes_defaults e2e/slow_transfers conformance/mirror-*",
     "proxy/options": f"{FLAGS} e2e/routes",
     "proxy/registration": SERVICES,
     "proxy/rest": f"{REQUEST_PATH} {REST}",
     "proxy/services": f"{REQUEST_PATH} e2e/*mirror* e2e/proxy_* e2e/watch_contract e2e/auth_streams e2e/auth_changes* "
-                      "conformance/cluster-mirror-*",
+                      "e2e/upstreams conformance/cluster-mirror-*",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "
-                      "e2e/goaway e2e/broken_responses cluster/history_proxy",
+                      "e2e/goaway e2e/broken_responses e2e/upstreams cluster/history_proxy",
     "proxy/usage": "e2e/usage",
 
     "ctl": TOOL,
@@ -120,7 +120,7 @@ ROWS = {
                     "e2e/snapshot_files e2e/references compatibility/flags",
     "ctl/doctor": "e2e/doctor* cluster/recovery",
     "ctl/offline": f"{TOOL} ctl/import-v2 e2e/backup_restore e2e/backup_doubt e2e/snapshot_files cluster/salvage",
-    "ctl/transfer": "e2e/export e2e/changes e2e/rollback* e2e/accidents",
+    "ctl/transfer": "e2e/export e2e/changes e2e/rollback* e2e/accidents e2e/slow_transfers",
 
     "tests": "",  # selection.py follows imports and includes
     "tests/bench": "bench/*",
