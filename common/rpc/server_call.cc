@@ -9,6 +9,7 @@
 #include "common/codec/gzip_encoder.h"
 #include "common/rpc/framing.h"
 #include "common/rpc/gzip.h"
+#include "common/rpc/retry_pushback.h"
 #include "common/rpc/wire.h"
 
 namespace gatehouse::rpc {
@@ -300,6 +301,8 @@ void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
     append_metadata(headers, trailing);
     stream_.send_head(200, headers);
     stream_.send_end();
+  } else if (inside_message_ && find(trailing, kRetryPushbackKey)) {
+    stream_.abort(http::ErrorCode::kRefusedStream);
   } else if (status.ok() && trailing.empty()) {
     stream_.send_end(kOkTrailers);
   } else {

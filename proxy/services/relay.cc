@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/rpc/retry_pushback.h"
 #include "etcd/client/methods.h"
 
 namespace gatehouse::services {
@@ -77,7 +78,11 @@ void Relay::end(const Status& status, const rpc::Metadata& trailing) {
   CHECK_MSG(remaining_ == 0 || !status.ok(), "a truncated message is an error");
   backoff_.cancel();
   resume_due_ = false;
-  client_.finish(status, trailing);
+  if (range_ && status.code() == StatusCode::kUnavailable && !client_.in_process()) {
+    client_.finish(status, {{std::string(rpc::kRetryPushbackKey), "0"}});
+  } else {
+    client_.finish(status, trailing);
+  }
   member_.reset();
 }
 

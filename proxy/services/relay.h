@@ -5,7 +5,8 @@
 //
 // grpc-go reports a truncated message as Internal, which etcd's client does not retry. The relay
 // therefore first tries to resume a Range: it repeats the request at the revision of the response
-// and continues where it stopped (range_splicer.h).
+// and continues where it stopped (range_splicer.h). If that fails, as after a restart that voids the
+// token, the client is invited to repeat the call (retry_pushback.h).
 //
 // Thread: the call's.
 #pragma once

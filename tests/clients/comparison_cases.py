@@ -28,6 +28,7 @@ REGRESSIONS = {
     "D4-create": Case("watch-pipeline", 1000, keys="scattered", delay_ms=100),
     "D4-cancel": Case("watch-cancel", 1000, keys="scattered", delay_ms=100),
     "full-link": Case("range-stream", 1000, 50, delay_ms=20, megabits=2),
+    "broken-list": Case("list", 1000, peer_ms=20, megabits=2, fault="restart", users="yes"),
 }
 
 
