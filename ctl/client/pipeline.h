@@ -28,7 +28,8 @@ class Pipeline {
 
   Status add(Request request, Done done) {
     if (calls_.size() == kMaxCalls) GATEHOUSE_RETURN_IF_ERROR(finish_oldest());
-    std::unique_ptr<Stream> stream = client_.start(method_.path, request, kMaxResponseBytes);
+    std::unique_ptr<Stream> stream;
+    if (!serial_) stream = client_.start(method_.path, request, kMaxResponseBytes);
     calls_.push_back({std::move(request), std::move(done), std::move(stream)});
     return {};
   }
@@ -42,26 +43,34 @@ class Pipeline {
   struct Pending {
     Request request;
     Done done;
-    std::unique_ptr<Stream> stream;
+    std::unique_ptr<Stream> stream;  // null: it is sent when its turn comes
   };
 
   Status finish_oldest() {
     const Pending call = std::move(calls_.front());
     calls_.pop_front();
     Response response;
-    const bool answered = call.stream->read(&response);
-    Status status = call.stream->finish();
-    if (status.ok() && !answered) status = internal_error("the server sent no valid response");
-    if (is_stale_token(status.message()) || status.code() == StatusCode::kUnavailable ||
-        status.code() == StatusCode::kResourceExhausted) {
-      status = client_.call(method_, call.request, &response, Wait::kUntilSilent);
+    if (call.stream) {
+      const bool answered = call.stream->read(&response);
+      Status status = call.stream->finish();
+      if (status.ok() && !answered) status = internal_error("the server sent no valid response");
+      if (status.code() == StatusCode::kDeadlineExceeded && !calls_.empty()) {
+        // A proxy forwards only whole responses, so it is silent while they share a slow link.
+        serial_ = true;
+        for (Pending& later : calls_) later.stream.reset();
+      } else if (!is_stale_token(status.message()) && status.code() != StatusCode::kUnavailable &&
+                 status.code() != StatusCode::kResourceExhausted) {
+        return call.done(status, response);
+      }
     }
+    const Status status = client_.call(method_, call.request, &response, Wait::kUntilSilent);
     return call.done(status, response);
   }
 
   Client& client_;
   const Method<Request, Response> method_;
   std::deque<Pending> calls_;
+  bool serial_ = false;
 };
 
 }  // namespace gatehouse::ctl
