@@ -21,11 +21,18 @@ bool is_rejection(const Status& status) {
           !upstream::Account::is_about_token(status.message()));
 }
 
-// Whether the records of a refused batch may succeed one by one.
+// Whether some records of a denied batch may succeed by themselves.
 bool should_split(const Write& write, const Status& status) {
-  return write.records.size() > 1 && (status.code() == StatusCode::kPermissionDenied ||
-                                      etcd::errors::kTooManyOps.matches(status) ||
-                                      etcd::errors::kRequestTooLarge.matches(status));
+  return write.records.size() > 1 && status.code() == StatusCode::kPermissionDenied;
+}
+
+// Returns true if the batch was too large, and the next will be smaller.
+bool shrink_batches(Records& records, const Write& write, const Status& status) {
+  const bool too_large =
+      etcd::errors::kTooManyOps.matches(status) || etcd::errors::kRequestTooLarge.matches(status);
+  if (!too_large || write.records.size() < 2) return false;
+  records.max_operations = static_cast<int>(write.records.size() / 2);
+  return true;
 }
 
 }  // namespace
@@ -175,6 +182,7 @@ void LeasedRecords::send(Write write) {
 // A role may allow only some of the keys, and those must still be written.
 void LeasedRecords::on_rejected(const Write& write, const Status& why) {
   const bool denied = why.code() == StatusCode::kPermissionDenied;
+  if (shrink_batches(records_, write, why)) return step();
   if (should_split(write, why)) {
     for (const auto& [key, value] : write.records) {
       if (records_.wanted.contains(key)) records_.wanted.at(key).alone = true;
@@ -240,6 +248,7 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
 }
 
 void LeasedRecords::on_deleted(const Write& write, const Status& status) {
+  if (shrink_batches(records_, write, status)) return step();
   if (should_split(write, status)) {
     records_.delete_alone = true;
     return step();

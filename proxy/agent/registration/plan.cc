@@ -7,9 +7,9 @@ namespace {
 
 using etcdserverpb::TxnRequest;
 
-bool is_full(const TxnRequest& txn) {
+bool is_full(const Records& records, const TxnRequest& txn) {
   constexpr size_t kBatchBytes = size_t{256} * 1024;
-  return txn.success_size() >= kMaxOperations || txn.ByteSizeLong() >= kBatchBytes;
+  return txn.success_size() >= records.max_operations || txn.ByteSizeLong() >= kBatchBytes;
 }
 
 std::optional<Write> next_put(const Records& records) {
@@ -31,7 +31,7 @@ std::optional<Write> next_put(const Records& records) {
     client::then_put(write.request, key, wanted.value, records.lease)
         .set_prev_kv(records.is_presence(key));
     write.records.emplace_back(key, wanted.value);
-    if (wanted.alone || is_full(write.request)) break;
+    if (wanted.alone || is_full(records, write.request)) break;
   }
   if (write.records.empty()) return std::nullopt;
   return write;
@@ -59,7 +59,7 @@ std::optional<Write> next_delete(const Records& records) {
     if (known.drained) {
       *deletion.add_failure()->mutable_request_txn() = deletion_of(records, key, /*lease=*/0);
     }
-    if (records.delete_alone || is_full(write.request)) break;
+    if (records.delete_alone || is_full(records, write.request)) break;
   }
   if (write.records.empty()) {
     write.kind = Write::Kind::kDeleteLeftover;
@@ -67,7 +67,7 @@ std::optional<Write> next_delete(const Records& records) {
       TxnRequest& deletion = add(key);
       client::if_has_value(deletion, key, value);
       client::then_delete(deletion, key);
-      if (records.delete_alone || is_full(write.request)) break;
+      if (records.delete_alone || is_full(records, write.request)) break;
     }
   }
   if (write.records.empty()) return std::nullopt;
@@ -95,7 +95,7 @@ std::vector<TxnRequest> last_writes(const Records& records, int64_t linger_lease
       if (presence) deletions.push_back(deletion_of(records, key, records.lease));
       continue;
     }
-    if (writes.empty() || is_full(writes.back())) writes.emplace_back();
+    if (writes.empty() || is_full(records, writes.back())) writes.emplace_back();
     TxnRequest& move = *writes.back().add_success()->mutable_request_txn();
     client::if_on_lease(move, key, records.lease);
     client::then_put(move, key, records.wanted.at(key).value, linger_lease);

@@ -29,7 +29,7 @@ struct WantedRecord {
   std::string value;
   bool claimed = false;     // another host may hold the key
   int64_t replaceable = 0;  // the revision that a claim may overwrite; 0: the key must not exist
-  bool alone = false;       // a batch with it was refused
+  bool alone = false;       // a batch with it was denied
   std::string denial;       // why the members have denied it by itself
 };
 
@@ -48,7 +48,8 @@ struct Records {
   std::map<std::string, KnownRecord> known;
   std::map<std::string, std::string> leftovers;  // that an earlier process may have written
   const HostPresence* presence = nullptr;        // extends the writes of its key
-  bool delete_alone = false;                     // a batch of deletions was refused
+  bool delete_alone = false;                     // a batch of deletions was denied
+  int max_operations = kMaxOperations;           // halved when the members find a batch too large
 
   bool is_presence(const std::string& key) const {
     return presence != nullptr && presence->is_alive_key(key);

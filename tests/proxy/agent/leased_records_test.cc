@@ -313,10 +313,11 @@ TEST_F(ManyRecords, AreEachOfferedBeforeTheyAreReplaced) {
   }
 }
 
-TEST_F(ManyRecords, AreWrittenSinglyIfBatchesAreRefused) {
+TEST_F(ManyRecords, AreWrittenInTheBatchesThatTheMembersAccept) {
   cluster_.max_operations = 8;
   start();
   claim_all("1");
+  EXPECT_LT(cluster_.writes, static_cast<int>(kCount) / 4);
   EXPECT_EQ(cluster_.keys().size(), kCount);
   drain_all();
 }
