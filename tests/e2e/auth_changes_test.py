@@ -8,8 +8,10 @@ nobody else may get it. Templates are included when the test runs as root, becau
 import contextlib
 import json
 import os
+import queue
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, RpcError, basic, etcd_grpc, fetch
@@ -68,7 +70,7 @@ class Changes(AuthCase):
         self.revision = self.admin.put(MIRRORED, self.value, self.lease)
         self.admin.put(UNMIRRORED, self.value)
 
-    def surfaces(self, server):
+    def surfaces(self, server, timeout_s=etcd_grpc.TIMEOUT_S):
         """By name: whether the holder of a token gets the current secret there, or can renew its lease."""
         def over_grpc(ask):
             def surface(token):
@@ -78,18 +80,19 @@ class Changes(AuthCase):
             return surface
 
         def read(key, **more):
-            return over_grpc(lambda client: client.value(key, **more) == self.value.encode())
+            return over_grpc(lambda client: client.value(key, timeout_s=timeout_s, **more) == self.value.encode())
 
         def watch(client, key):
             stream = client.watch()
-            created = stream.create(key, start=self.revision)
-            answer = created and not created.canceled and stream.receive()
+            stream.stream.send(etcd_grpc.message(f1=etcd_grpc.message(f1=key, f3=self.revision)))
+            created = stream.receive(timeout_s)
+            answer = created and not created.canceled and stream.receive(timeout_s)
             return bool(answer and answer.events)
 
         def renew(client):
             stream = client.stream(etcd_grpc.KEEP_ALIVE)
             stream.send(etcd_grpc.message(f1=self.lease))
-            return stream.receive() is not None
+            return stream.receive(timeout_s) is not None
 
         def page(path):
             return lambda token: self.secret in fetch(server.endpoint, path, token)[1]
@@ -168,9 +171,13 @@ class Changes(AuthCase):
         time.sleep(CACHE_EXPIRY_S)
         if self.CONFIGURED:
             self.assertFalse(self.in_dns())
-        for name, surface in self.surfaces(self.front).items():
-            for token in ({}, *tokens):
-                self.assertFalse(surface(token), f"{name} during the outage")
+        # gRPC calls wait for a member. One after the other, they would outlast the consumers' leases.
+        with ThreadPoolExecutor(64) as threads:
+            attempts = [(name, threads.submit(surface, token))
+                        for name, surface in self.surfaces(self.front, timeout_s=1.5).items() for token in ({}, *tokens)]
+        for name, attempt in attempts:
+            with contextlib.suppress(queue.Empty):
+                self.assertFalse(attempt.result(), f"{name} during the outage")
 
     def test_authentication_turned_on_off_and_on(self):
         self.start(enabled=False)
