@@ -231,6 +231,7 @@ void Route::show() {
 }
 
 void Route::end_waiting_calls() {
+  upstream_.end_outage_wait();
   from_mirrors_.watch.stop();
   waiting_calls_timer_.emplace(loop_, [this] {
     // The open calls keep the process running, up to its drain timeout, until the keys are deleted.

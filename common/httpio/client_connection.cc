@@ -226,10 +226,15 @@ void ClientConnection::keepalive() {
     keepalive_timer_.arm(options_.keepalive_time_ms - quiet_ms);
     return;
   }
+  ping();
+  keepalive_timer_.arm(options_.keepalive_timeout_ms);
+}
+
+void ClientConnection::ping() {
+  if (http2_ == nullptr || session_->finished() || http2_->keepalive_ping_unanswered()) return;
   http2_->send_keepalive_ping();
   ping_sent_ms_ = executor_.now_ms();
   executor_.at_turn_end(*this);
-  keepalive_timer_.arm(options_.keepalive_timeout_ms);
 }
 
 // ---- states

@@ -95,6 +95,8 @@ class ClientConnection final : private http::SessionHost,
   // answer then says nothing about the peer.
   bool uploading();
 
+  // Makes a live HTTP/2 peer send something, which heard_ms() then shows.
+  void ping();
   // Lets what is under way finish, then closes.
   void drain();
   // Ends the connection now; exchanges under way are aborted with `why`. Their handlers and the

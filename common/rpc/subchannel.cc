@@ -378,6 +378,7 @@ size_t Subchannel::Impl::end_silent(uint64_t since_ms, const Status& why, uint64
       continue;
     }
     connection.given_up = true;
+    link.ping();  // its calls may have nothing to receive for a long time
     link.drain();
     connection.linger = std::make_unique<env::Timer>(executor_, [&link, since_ms, why] {
       if (link.heard_ms() < since_ms) link.close(why);

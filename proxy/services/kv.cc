@@ -344,6 +344,7 @@ class Range : public rpc::ServerHandler,
     call_.finish(result.status, result.trailing);
   }
   bool wait_for_ready() const override { return !call_.in_process(); }
+  std::optional<uint64_t> deadline_ms() const override { return call_.deadline_ms(); }
   bool accepts_large() const override { return true; }
   void on_relay(std::unique_ptr<MemberCall>&& call, std::string_view first_part) override {
     begin_member_response(first_part);

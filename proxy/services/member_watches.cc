@@ -124,6 +124,7 @@ MemberWatches::Watched& MemberWatches::add(Watched watched) {
 
 void MemberWatches::attach(Watched& watched, const Attachment& attachment) {
   watched.attachment = attachment;
+  watched.reported = true;
   accepted_[attachment.member_id] = &watched;
 }
 
@@ -472,7 +473,9 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   attachment.created_at = head.revision;
   attachment.live = creation.start == 0 || creation.start > head.revision;
   if (creation.purpose == Creation::Purpose::kReplace) return on_replacement(creation, head);
-  if (!head.canceled) owner_.on_member_accepted(creation.watched.request);
+  if (!head.canceled && !creation.watched.reported) {
+    owner_.on_member_accepted(creation.watched.request);
+  }
   if (creation.purpose == Creation::Purpose::kResume) {
     return on_resumed(creation, requested_id, head, response);
   }
@@ -486,7 +489,8 @@ void MemberWatches::on_new(Watched watched, const WatchResponseHead& head,
   if (id) {
     watched.id = *id;
     watched.next = watched.request.start > 0 ? watched.request.start : head.revision + 1;
-    accepted_[head.watch_id] = &add(std::move(watched));
+    const Attachment attachment = watched.attachment;
+    attach(add(std::move(watched)), attachment);
     output_.relay(with_watch_id(response, *id));
   } else if (head.canceled) {
     output_.relay(response);

@@ -49,7 +49,7 @@ class MemberWatches final : private rpc::ClientHandler {
     // A request of create() or cancel() has been answered. `id` is the watcher that it has created,
     // if any. May call any method.
     virtual void on_member_answered(std::optional<int64_t> id) = 0;
-    // A member has authorized a new or resumed watcher.
+    // A member has authorized a new watcher, or one that has left a mirror.
     virtual void on_member_accepted(const WatchCreate& request) = 0;
     // Before the response that says so is sent.
     virtual void on_member_ended(int64_t id) = 0;
@@ -130,6 +130,7 @@ class MemberWatches final : private rpc::ClientHandler {
     uint64_t history_id = 0;  // of that position; 0: unknown
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
+    bool reported = false;  // by on_member_accepted()
     Attachment attachment{};
   };
   struct Creation {

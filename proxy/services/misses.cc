@@ -38,6 +38,9 @@ Misses::~Misses() { CHECK(flights_.empty()); }
 
 bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool may_join,
                  Waiter& waiter) {
+  if (waiter.wait_for_ready() && waiter.deadline_ms() && upstream_.holds_calls()) {
+    return join(unique_key(), metadata, request, may_join, waiter, waiter.deadline_ms());
+  }
   std::string key = waiter.accepts_large() ? "L" : "W";
   key += waiter.wait_for_ready() ? 'W' : 'F';
   append_part(key, request);
@@ -50,7 +53,7 @@ bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool m
 }
 
 bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_view request,
-                  bool may_join, Waiter& waiter) {
+                  bool may_join, Waiter& waiter, std::optional<uint64_t> deadline_ms) {
   std::unique_ptr<Flight>& slot = flights_[key];
   const bool found = slot != nullptr;
   if (!found) {
@@ -65,7 +68,7 @@ bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_vi
   const bool shared = !waiter.list_->empty();
   waiter.place_ = waiter.list_->insert(waiter.list_->end(), &waiter);
   if (!flight.call) {
-    start(flight);
+    start(flight, deadline_ms);
   } else if (!shared) {
     flight.gathering.emplace(upstream_.executor(), [this, &flight] { start_next_early(flight); });
     flight.gathering->arm(kGatherMs);
@@ -73,7 +76,7 @@ bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_vi
   return shared;
 }
 
-void Misses::start(Flight& flight) {
+void Misses::start(Flight& flight, std::optional<uint64_t> deadline_ms) {
   if (flight.now.empty()) {
     for (Waiter* waiter : flight.next) waiter->list_ = &flight.now;
     flight.now.splice(flight.now.end(), flight.next);
@@ -82,6 +85,7 @@ void Misses::start(Flight& flight) {
   options.metadata = flight.metadata;
   options.max_receive_bytes = limits_.max_receive_bytes;
   options.wait_for_ready = flight.now.front()->wait_for_ready();
+  options.deadline_ms = deadline_ms;
   if (timeout_ms_ != 0) options.deadline_ms = upstream_.executor().now_ms() + timeout_ms_;
   MemberCall::Large large;
   if (flight.now.front()->accepts_large()) {

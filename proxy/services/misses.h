@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -45,6 +46,8 @@ class Misses {
 
     // See rpc::CallOptions.
     virtual bool wait_for_ready() const { return false; }
+    // A read that an outage holds shares no call, so that its own deadline applies.
+    virtual std::optional<uint64_t> deadline_ms() const { return std::nullopt; }
 
     // If true, a large response arrives through one of the next two instead of on_answer().
     virtual bool accepts_large() const { return false; }
@@ -78,8 +81,8 @@ class Misses {
  private:
   friend class Waiter;
   bool join(std::string key, const rpc::Metadata& metadata, std::string_view request, bool may_join,
-            Waiter& waiter);
-  void start(Flight& flight);
+            Waiter& waiter, std::optional<uint64_t> deadline_ms = std::nullopt);
+  void start(Flight& flight, std::optional<uint64_t> deadline_ms = std::nullopt);
   void on_answer(Flight& flight, MemberCall::Answer& answer);
   void on_large(Flight& flight, const MemberCall::Answer& first, size_t size);
   void start_next(Flight& flight);

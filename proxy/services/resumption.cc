@@ -54,7 +54,10 @@ void Resumption::cancel() {
 }
 
 void Resumption::on_patience_over() {
-  if (outlasts_outage(client_, upstream_)) return patience_timer_.arm(kPauseMs);
+  // Thousands of streams take a while to resume. A silent member would end this one's attempt.
+  const bool resuming =
+      !open_timer_.armed() && end_->executed != rpc::Executed::kYes && upstream_.usable();
+  if (resuming || outlasts_outage(client_, upstream_)) return patience_timer_.arm(kPauseMs);
   rpc::CallResult result = *end_;
   cancel();
   if (wants_leader_) result = {etcd::errors::kNoLeader.status(), {}, rpc::Executed::kMaybe};

@@ -265,7 +265,8 @@ void WatchService::look_for_leader() {
     const Mirror& mirror = each.group->mirror();
     if (mirror.disputed(now)) each.quorum_ms = now;
     const uint64_t since = mirror.cut_off_since_ms();
-    if (since != 0 && std::max(since, each.quorum_ms) + kLeaderlessMs <= now) {
+    if (since != 0 && std::max(since, each.quorum_ms) + kLeaderlessMs <= now &&
+        !upstream_.has_leader()) {
       leaderless.push_back(&mirror);
     }
   }

@@ -30,7 +30,13 @@ bool is_for_leader(std::string_view path) {
 Call::Held::Held(Call& call)
     : list(call.upstream_.held_),
       entry(list.insert(list.end(), &call)),
-      timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {}
+      timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {
+  if (!call.options_.wait_for_ready || !call.options_.deadline_ms) return;
+  if (call.kind_.stream || call.is_write()) return;
+  const uint64_t deadline_ms = *call.options_.deadline_ms;
+  const uint64_t left_ms = deadline_ms - std::min(deadline_ms, call.upstream_.executor().now_ms());
+  give_up_ms = deadline_ms - std::min(left_ms / 4, kRetryMarginMs);
+}
 
 Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
            rpc::ClientHandler& handler)
@@ -61,7 +67,10 @@ bool Call::hold() {
   if (!memory) return false;
   if (!held_) held_ = std::make_unique<Held>(*this);
   held_->memory = std::move(memory);
-  held_->timer.arm(std::min(hold_ms, deadline_ms - now_ms));
+  if (held_->give_up_ms <= now_ms) {
+    held_->refusal = upstream_.why_unreachable();
+  }
+  held_->timer.arm(std::min(hold_ms, std::clamp(held_->give_up_ms, now_ms, deadline_ms) - now_ms));
   return true;
 }
 

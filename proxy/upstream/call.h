@@ -30,6 +30,10 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // bounds the number and the size of held calls: one that finds no room does not wait.
   static constexpr size_t kHeldBytes = 2048;
 
+  // A held read fails with a quarter of its time left, or this much. etcd's client then retries it,
+  // at another proxy if it has one.
+  static constexpr uint64_t kRetryMarginMs = 1000;
+
   // As Upstream::start().
   Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
        rpc::ClientHandler& handler);
@@ -65,6 +69,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
     const std::list<Call*>::iterator entry;
     env::Timer timer;
     client_memory::OptionalHold memory;
+    uint64_t give_up_ms = UINT64_MAX;
     Status refusal;  // if not OK, the call is held only to fail in a later turn
   };
 

@@ -1,6 +1,6 @@
 // Outage: the time during which gRPC clients do not notice that no member is reachable.
 //
-// etcd's clients wait for a connection, but do not retry an error. The wait is counted from the
+// etcd's clients wait for a connection, but do not retry a write. The wait is counted from the
 // start of the outage and not per call, so that a client with several proxies can move on.
 #pragma once
 
@@ -23,6 +23,7 @@ class Outage {
   void on_serving(uint64_t now_ms) {
     if (reachable_) ends_ms_ = std::min(ends_ms_, now_ms + kResumeMs);
   }
+  void end_wait() { ends_ms_ = 0; }
 
   // How much longer calls wait for a member; 0 if they do not.
   uint64_t call_wait_ms(uint64_t now_ms) const {

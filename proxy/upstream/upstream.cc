@@ -78,6 +78,17 @@ void Upstream::update_outage() {
   outage_.set_reachable(!awaited, executor_.now_ms());
 }
 
+void Upstream::end_outage_wait() {
+  outage_.end_wait();
+  for (Call* call : held_) call->wake();
+}
+
+Status Upstream::why_unreachable() const {
+  const Status& error = endpoints_.front()->connection().last_error();
+  return unavailable("gatehouse-proxy: no member is reachable" +
+                     (error.ok() ? "" : ": " + error.message()));
+}
+
 bool Upstream::keeps_streams() {
   update_outage();
   return outage_.keeps_streams(executor_.now_ms());
@@ -268,7 +279,7 @@ void Upstream::update_history() {
   for (Endpoint* endpoint : foreign) on_wrong_data(*endpoint);
   update_outage();
   if (usable()) outage_.on_serving(executor_.now_ms());
-  if (!held_.empty() && hold_ms(/*wait_for_ready=*/true) == 0) {
+  if (!held_.empty() && !holds_calls()) {
     for (Call* call : held_) call->wake();
   }
   if (foreign.empty()) return;
@@ -325,6 +336,12 @@ std::vector<std::string> Upstream::endpoints() const {
 bool Upstream::usable() const {
   return std::any_of(endpoints_.begin(), endpoints_.end(),
                      [](const auto& e) { return e->rank() <= Endpoint::Rank::kRecovering; });
+}
+
+bool Upstream::has_leader() const {
+  return std::ranges::any_of(endpoints_, [](const auto& e) {
+    return e->rank() <= Endpoint::Rank::kRecovering && e->status() && e->status()->leader != 0;
+  });
 }
 
 bool Upstream::check_account() {

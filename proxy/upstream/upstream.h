@@ -125,6 +125,12 @@ class Upstream final : private env::TurnEndHook {
 
   // Some member is connected and answers.
   bool usable() const;
+  // Such a member has reported a leader. False if the members refuse their status.
+  bool has_leader() const;
+  // Whether a call with wait_for_ready would be held now.
+  bool holds_calls() { return hold_ms(/*wait_for_ready=*/true) != 0; }
+  // For a shutdown: the calls that an outage holds fail, so that their clients can go elsewhere.
+  void end_outage_wait();
   // See Outage::keeps_streams().
   bool keeps_streams();
   size_t calls_held() const { return held_.size(); }
@@ -169,6 +175,7 @@ class Upstream final : private env::TurnEndHook {
   // How long a call that no member has received should be held now; 0: not at all.
   uint64_t hold_ms(bool wait_for_ready);
   void update_outage();
+  Status why_unreachable() const;
   // The endpoint for a call's first attempt, or the reason to refuse the call.
   Result<Endpoint*> pick_first(CallKind kind, bool for_leader);
 

@@ -16,7 +16,7 @@ LEASES_AT_ETCD = 200
 CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES),
            "users": ("no", "yes", "jwt"), "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
 
-# Release 0.4.0 fails each of these.
+# Each of these has found a fault.
 REGRESSIONS = {
     "D1-renewals": Case("keep-alive", 400, delay_ms=20, ttl_s=10),
     "D2-rest-renewals": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10),
@@ -27,6 +27,7 @@ REGRESSIONS = {
     "D3-mirrored-watch": Case("watch-leader", 10, fault="restart"),
     "D4-create": Case("watch-pipeline", 1000, keys="scattered", delay_ms=100),
     "D4-cancel": Case("watch-cancel", 1000, keys="scattered", delay_ms=100),
+    "C2-reset": Case("watch-rewritten", 20, fault="reset"),
     "full-link": Case("range-stream", 1000, 50, delay_ms=20, megabits=2),
     "broken-list": Case("list", 1000, peer_ms=20, megabits=2, fault="restart", users="yes"),
 }
@@ -44,8 +45,6 @@ class ExpectedFailure(typing.NamedTuple):
 
 
 EXPECTED_FAILURES = {
-    # A mirror with a long history is verified so late after a reset that its watchers are told that there is no leader.
-    "C2-reset": ExpectedFailure(Case("watch-rewritten", 20, fault="reset"), "no leader", certain=False),
     # A quiet key that shares a mirror with a busy one gets no periodic progress notifications.
     "C6-progress": ExpectedFailure(Case("watch-quiet"), "no progress notification", certain=True),
     # An event from a member can overtake the mirror that serves the next read.

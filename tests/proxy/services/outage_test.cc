@@ -81,6 +81,50 @@ TEST_F(DuringAnOutage, AWriteLeavesASilentConnectionInTheEnd) {
   EXPECT_EQ(write.code(), StatusCode::kUnavailable);
 }
 
+TEST_F(DuringAnOutage, AQuietCallOutlastsSilences) {
+  Recorder& lock = calls.emplace_back();
+  lock.call =
+      proxy->upstream.start("/test.Echo/Hang", {.stream = true}, {.wait_for_ready = true}, lock);
+  rig.sim.advance(1000);
+  for (int i = 0; i < 2; ++i) {
+    rig.network.partition("client", testing::kMember);
+    rig.sim.advance(5000);
+    rig.network.heal("client", testing::kMember);
+    rig.sim.advance(30'000);
+    EXPECT_FALSE(lock.finished()) << lock.status();
+  }
+}
+
+TEST_F(DuringAnOutage, AReadFailsInTimeForAnotherProxy) {
+  stop_member();
+  const rpc::CallOptions options{.deadline_ms = rig.sim.now_ms() + 5000};
+  const Recorder& read = unary(*proxied, client::kRange.path,
+                               client::prefix_request("k").SerializeAsString(), options);
+  const Recorder& write = put(*proxied, options);
+  rig.sim.advance(3900);
+  EXPECT_FALSE(read.finished());
+  rig.sim.advance(200);
+  EXPECT_EQ(read.status(),
+            "Unavailable: gatehouse-proxy: no member is reachable: dial m1:1: connection refused");
+  EXPECT_FALSE(write.finished());
+  proxy->upstream.end_outage_wait();
+  rig.sim.advance(10);
+  EXPECT_EQ(write.code(), StatusCode::kUnavailable);
+}
+
+TEST_F(DuringAnOutage, ASlowResumptionNeitherEndsNorMirrorsAWatch) {
+  const Recorder& watcher = stream(*proxied, client::kWatch.path, {watch("w")}, leader);
+  rig.sim.advance(1000);
+  stop_member();
+  member.watch_delay_ms = 7000;
+  member.put("w", "v");
+  start_member();
+  rig.sim.advance(5000);
+  EXPECT_FALSE(watcher.finished()) << watcher.status();
+  EXPECT_EQ(watcher.messages.size(), 2U);
+  EXPECT_EQ(proxy->mirrors.list()->size(), 1U);
+}
+
 TEST_F(DuringAnOutage, TheWaitCountsFromItsStart) {
   const Recorder& forwarded = stream(*proxied, client::kWatch.path, {watch("w")}, leader);
   const Recorder& mirrored = stream(*proxied, client::kWatch.path, {watch("/m/w")}, leader);
