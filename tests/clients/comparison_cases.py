@@ -22,6 +22,7 @@ REGRESSIONS = {
     "D2-rest-renewals": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10),
     "D2-rest-renewals-etcd": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10,
                                   members=cluster.ETCD_37),
+    "D2-one-stream": Case("keep-alive", 300, peer_ms=100, endpoints="followers", ttl_s=10),
     "D3-put": Case("put-delete", fault="restart"),
     "D3-watch": Case("watch-leader", fault="unreachable"),
     "D3-mirrored-watch": Case("watch-leader", 10, fault="restart"),
