@@ -279,7 +279,7 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
         Panel("Lease keep-alives", LINES, "ops", (
             (rate("gatehouse_proxy_lease_keepalives_in_total", "instance"), "{{instance}} from clients"),
             (rate("gatehouse_proxy_lease_keepalives_out_total", "instance"), "{{instance}} to members")),
-              "Keep-alives are multiplexed on one upstream stream."),
+              "Unanswered keep-alives are sent again when a member fails."),
     )),
     ("REST", (
         Panel("REST requests", LINES, "reqps",
