@@ -56,7 +56,7 @@ class Verdicts(support.Case):
     def check_dialer(self, engine: str, *command: object) -> None:
         """The program gets one endpoint per row."""
         rows = table().rows
-        listeners = [socket.create_server(("127.0.0.1", 0)) for _ in rows]
+        listeners = [socket.create_server(("127.0.0.1", cluster.free_port())) for _ in rows]
         endpoints = ",".join(f"https://127.0.0.1:{listener.getsockname()[1]}" for listener in listeners)
         with concurrent.futures.ThreadPoolExecutor(len(rows)) as pool:
             verdicts = pool.map(completes_handshake, listeners, rows)
