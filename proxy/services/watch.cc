@@ -181,6 +181,7 @@ class WatchCall final : public rpc::ServerHandler,
       const int64_t revision = status.ok() ? awaited_revision() : 0;
       if (revision > mirror_->store.revision()) {
         service_.reader_.raise_floor(gateway::session_of(call_.peer()), revision);
+        mirror_->want(revision);  // the client's cached reads need it, even if an outage follows
       }
       sequencer_.add(service_.group_of(*mirror_), std::exchange(pending_, std::nullopt)->create,
                      revision, /*confirmed=*/named_ || status.ok());
