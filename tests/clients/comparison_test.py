@@ -120,7 +120,8 @@ def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) ->
 
 def run_cases(options: argparse.Namespace, directory: pathlib.Path, _: contextlib.ExitStack) -> list[str]:
     fixed = REGRESSIONS if options.no_expected_failures else FIXED
-    cases = options.cases or [*fixed.values(), *comparison_cases.draw(options.seed, options.draw)]
+    drawn = [case for case in comparison_cases.draw(options.seed, options.draw) if case not in fixed.values()]
+    cases = options.cases or [*fixed.values(), *drawn]
     # Small cases mostly wait, but a large one can keep a core busy.
     with ThreadPoolExecutor(options.jobs) as small, ThreadPoolExecutor(options.jobs) as large:
         verdicts = [(large if case.items >= 1000 else small).submit(compare, case, options, directory / f"case-{number}")
