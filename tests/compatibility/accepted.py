@@ -8,4 +8,11 @@ from tests.compatibility.differences import Accepted
 FLAGS: list[Accepted] = []
 ROUTES: list[Accepted] = []
 METRICS: list[Accepted] = []
-END_TO_END: list[Accepted] = []
+END_TO_END: list[Accepted] = [
+    *(Accepted(f"auth_changes/{case}", r"expired or revoked",
+               "The test keeps the members away until its calls have failed. They now wait for 15 s, which outlasts its lease.")
+      for case in ("test_permission_revoked_while_the_proxy_is_cut_off", "test_proxy_restarted_without_members_after_auth_enable")),
+    Accepted("references/test_pages_are_current", r"--outage-wait", "The old manual lacks the new flag."),
+    Accepted("strangers/test_logins_that_wait", r"a login to be refused",
+             "The test expects some of 300 logins to be refused. They now all wait, as in etcd."),
+]
