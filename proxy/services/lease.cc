@@ -39,7 +39,10 @@ std::optional<int64_t> parse_lease(std::string_view message, uint32_t number) {
 class KeepAlives::Call final : public rpc::ServerHandler {
  public:
   Call(rpc::ServerCall& client, KeepAlives& service) : client_(client), service_(service) {}
-  ~Call() override { close(); }
+  ~Call() override {
+    close();
+    if (!streams_.empty()) service_.extra_streams_ -= streams_.size() - 1;
+  }
 
   void on_message(std::string_view message) override {
     const std::optional<int64_t> lease =
@@ -60,7 +63,7 @@ class KeepAlives::Call final : public rpc::ServerHandler {
 
   void on_half_close() override {
     half_closed_ = true;
-    for (const auto& stream : streams_) pass_half_close(*stream);
+    for (const auto& stream : streams_) half_close_if_done(*stream);
     proceed();
   }
   void on_can_send() override { proceed(); }
@@ -90,11 +93,15 @@ class KeepAlives::Call final : public rpc::ServerHandler {
   };
 
   Stream& choose_stream() {
-    const auto load = [](const auto& stream) { return stream->unanswered.size(); };
+    const auto load = [](const auto& stream) {
+      return stream->half_closed ? SIZE_MAX : stream->unanswered.size();
+    };
     for (const auto& stream : streams_) {
       if (load(stream) < kRenewalsPerStream) return *stream;
     }
-    if (streams_.size() < kMaxStreams) {
+    if (streams_.empty() ||
+        (streams_.size() < kMaxStreams && service_.extra_streams_ < kMaxExtraStreams)) {
+      if (!streams_.empty()) ++service_.extra_streams_;
       return *streams_.emplace_back(std::make_unique<Stream>(*this));
     }
     return **std::ranges::min_element(streams_, {}, load);
@@ -106,12 +113,25 @@ class KeepAlives::Call final : public rpc::ServerHandler {
                                            onward_options(client_, service_.limits_), stream);
     for (const Renewal* renewal : stream.unanswered) send(stream, renewal->lease);
     stream.half_closed = false;
-    pass_half_close(stream);
+    half_close_if_done(stream);
+  }
+
+  bool is_spare(const Stream& stream) const {
+    return stream.unanswered.empty() && &stream != streams_.front().get();
+  }
+
+  void drop(const Stream& stream) {
+    const auto found =
+        std::ranges::find_if(streams_, [&](const auto& each) { return each.get() == &stream; });
+    client_.executor().destroy_later(std::move(*found));
+    streams_.erase(found);
+    --service_.extra_streams_;
   }
 
   // etcd's gRPC proxy ends a half-closed stream without its responses, so a replacement waits.
-  void pass_half_close(Stream& stream) const {
-    if (!half_closed_ || !stream.call || (stream.resumed && !stream.unanswered.empty())) return;
+  void half_close_if_done(Stream& stream) const {
+    if (!(half_closed_ || is_spare(stream))) return;
+    if (!stream.call || (stream.resumed && !stream.unanswered.empty())) return;
     if (!std::exchange(stream.half_closed, true)) stream.call->half_close();
   }
 
@@ -134,13 +154,17 @@ class KeepAlives::Call final : public rpc::ServerHandler {
       (*found)->response = response;
       stream.unanswered.erase(found);
     }
-    if (stream.unanswered.empty()) pass_half_close(stream);
+    if (stream.unanswered.empty()) half_close_if_done(stream);
     stream.call->want_message();
     proceed();
   }
 
   void on_end(Stream& stream, const rpc::CallResult& result) {
     const std::unique_ptr<rpc::ClientCall> ended = std::move(stream.call);  // it may own `result`
+    if (is_spare(stream)) {
+      drop(stream);
+      return proceed();
+    }
     if (half_closed_ && stream.unanswered.empty()) return proceed();
     const Status& status = result.status;
     const bool resumed = std::exchange(stream.resumed, true);

@@ -2,7 +2,7 @@
 // otherwise, so the lease of a silent client expires on time. Responses keep the requests' order.
 //
 // Each client's stream has its own upstream streams, at the leader if that is known. It gets more
-// of them as its unanswered renewals grow, because an etcd follower forwards the renewals of one
+// of them for as long as many renewals are unanswered, because an etcd follower forwards the renewals of one
 // stream one at a time. When an upstream stream is lost, another takes its unanswered renewals.
 //
 // Thread: the loop's.
@@ -22,10 +22,12 @@ class KeepAlives {
   // Per client's stream. No request is read while kMaxRenewals are unanswered.
   static constexpr size_t kMaxRenewals = 4096;
   static constexpr size_t kMaxStreams = 64;
+  // Per loop, besides each client's first.
+  static constexpr size_t kMaxExtraStreams = 256;
   // Another upstream stream is opened when all have this many unanswered renewals.
   static constexpr size_t kRenewalsPerStream = 16;
   // Outside an outage, the client gets the error of this many streams in a row.
-  static constexpr int kMaxAttempts = 3;
+  static constexpr int kMaxAttempts = 5;
 
   // The references outlive it, and it outlives its calls.
   KeepAlives(upstream::Upstream& upstream, UpstreamLimits limits, const mirror::Metrics& metrics)
@@ -42,6 +44,7 @@ class KeepAlives {
   const UpstreamLimits limits_;
   const mirror::Metrics& metrics_;
   size_t waiting_ = 0;
+  size_t extra_streams_ = 0;
 };
 
 }  // namespace gatehouse::services
