@@ -47,7 +47,7 @@ bool HttpCall::Owner::congested(uint64_t waited_ms, uint64_t now_ms) const {
   return answered_call_ms_ <= halfway_ms && (bulk_received_ms_ > halfway_ms || uploading());
 }
 
-void HttpCall::Owner::note_head(uint64_t opened_ms) {
+void HttpCall::Owner::note_answer(uint64_t opened_ms) {
   answered_call_ms_ = std::max(answered_call_ms_, opened_ms);
 }
 
@@ -91,8 +91,9 @@ void HttpCall::wait(std::string_view path, const Metadata& metadata, uint64_t ma
   arm(std::min(executor_.now_ms() + max_wait_ms, deadline_ms_.value_or(UINT64_MAX)));
 }
 
-void HttpCall::opened(http::ClientStream& stream) {
+void HttpCall::opened(http::ClientStream& stream, bool on_bypass) {
   CHECK(state_ == State::kWaiting);
+  on_bypass_ = on_bypass;
   state_ = State::kOpen;
   stream_ = &stream;
   opened_ms_ = executor_.now_ms();
@@ -187,7 +188,6 @@ void HttpCall::on_writable() {
 
 void HttpCall::on_head(int status, const http::Headers& headers) {
   progress_ms_ = executor_.now_ms();
-  owner_->note_head(opened_ms_);
   if (std::optional<Status> grpc_status = status_from(headers)) {
     status_ = std::move(grpc_status);  // trailers only: the end follows
     trailing_ = lenient_metadata(headers);
@@ -219,7 +219,7 @@ void HttpCall::on_body(std::string_view bytes) {
     stream_->consumed(bytes.size());
     return;
   }
-  owner_->note_body(bytes.size(), executor_.now_ms());
+  if (!on_bypass_) owner_->note_body(bytes.size(), executor_.now_ms());
   pump(bytes);
 }
 
@@ -317,6 +317,8 @@ void HttpCall::on_turn_end() {
 }
 
 void HttpCall::on_end(const http::Headers& trailers) {
+  // Headers alone would prove nothing, because they overtake queued data.
+  if (!on_bypass_) owner_->note_answer(opened_ms_);
   stream_ = nullptr;
   if (!status_) {
     status_ = status_from(trailers);

@@ -46,8 +46,9 @@ class HttpCall final : public ClientCall,
     // Whether a response that has been due for `waited_ms` may be queued behind other data. In the
     // second half of that time, data was in transit, and no call made a round trip.
     bool congested(uint64_t waited_ms, uint64_t now_ms) const;
+    uint64_t bulk_received_ms() const { return bulk_received_ms_; }
     // The calls report what they receive.
-    void note_head(uint64_t opened_ms);
+    void note_answer(uint64_t opened_ms);
     void note_body(size_t bytes, uint64_t now_ms);
 
    protected:
@@ -62,8 +63,9 @@ class HttpCall final : public ClientCall,
            ClientHandler& handler);
   ~HttpCall() override;
 
-  // The stream that `head` was opened on with stream_handler(). Sends what was kept.
-  void opened(http::ClientStream& stream);
+  // The stream that `head` was opened on with stream_handler(). Sends what was kept. A call on a
+  // bypass says nothing about the congestion that it avoids.
+  void opened(http::ClientStream& stream, bool on_bypass);
   http::ClientStreamHandler& stream_handler() { return *this; }
 
   // Keeps what it takes to open later; gives up after max_wait_ms.
@@ -132,6 +134,7 @@ class HttpCall final : public ClientCall,
   bool ended_ = false;    // END_STREAM came
   bool blocked_ = false;  // the caller may be waiting for on_can_send
   const bool accepts_parts_;
+  bool on_bypass_ = false;
   bool received_ = false;               // a whole message
   bool in_parts_ = false;               // a message is incomplete
   bool counted_ = false;                // among the bulk calls with a wide window

@@ -1,6 +1,7 @@
 #include "common/rpc/subchannel.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <optional>
 #include <utility>
@@ -59,8 +60,16 @@ class Subchannel::Impl final : public HttpCall::Owner,
   ~Impl() override;
 
   std::unique_ptr<ClientCall> start_verified(std::string_view path, const CallOptions& options,
-                                             ClientHandler& handler, bool lasting);
-  CallTarget& lasting() { return lasting_target_; }
+                                             ClientHandler& handler, Traffic traffic);
+  CallTarget& target(Traffic traffic) {
+    return targets_[(traffic.lasting ? 2U : 0U) + (traffic.urgent ? 1U : 0U)];
+  }
+  void open_bypass();
+  void close_bypass();
+  bool has_bypass() const {
+    return std::ranges::any_of(connections_,
+                               [](const Connection& each) { return each.bypass && each.verified; });
+  }
   bool accepts_calls() const {
     return std::ranges::any_of(connections_, [](const Connection& each) {
       return each.verified && !each.given_up &&
@@ -104,16 +113,18 @@ class Subchannel::Impl final : public HttpCall::Owner,
     bool verified = false;
     bool given_up = false;  // canceled, draining or lost, and already handled
     bool reserved = false;  // closed to lasting calls
+    bool bypass = false;
     uint64_t ready_at_ms = 0;
     std::unique_ptr<env::Timer> linger;  // see end_silent()
   };
-  struct LastingTarget final : CallTarget {
-    explicit LastingTarget(Impl& the_owner) : owner(the_owner) {}
+  struct Target final : CallTarget {
+    Target(Impl& the_owner, Traffic the_traffic) : owner(the_owner), traffic(the_traffic) {}
     std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
                                       ClientHandler& handler) override {
-      return owner.start_verified(path, options, handler, /*lasting=*/true);
+      return owner.start_verified(path, options, handler, traffic);
     }
     Impl& owner;
+    const Traffic traffic;
   };
 
   // HttpCall::Owner
@@ -127,7 +138,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void on_turn_end() override;
 
   bool try_open(HttpCall& call, std::string_view path, const Metadata& metadata,
-                bool verified = true);
+                bool verified = true, bool bypass = false);
   void open_waiting();
   void connect_for_waiting();
   void connect();
@@ -162,7 +173,8 @@ class Subchannel::Impl final : public HttpCall::Owner,
   CallList waiting_;
   CallList waiting_lasting_;
   CallList open_;
-  LastingTarget lasting_target_{*this};
+  std::array<Target, 4> targets_{Target(*this, {false, false}), Target(*this, {false, true}),
+                                 Target(*this, {true, false}), Target(*this, {true, true})};
   http::RequestHead head_;  // of the next call, kept for its room
 };
 
@@ -195,12 +207,17 @@ Subchannel::Impl::~Impl() {
 
 std::unique_ptr<ClientCall> Subchannel::Impl::start_verified(std::string_view path,
                                                              const CallOptions& options,
-                                                             ClientHandler& handler, bool lasting) {
+                                                             ClientHandler& handler,
+                                                             Traffic traffic) {
   auto call = std::make_unique<HttpCall>(executor_, *this, options, handler);
-  CallList& queue = lasting ? waiting_lasting_ : waiting_;
+  CallList& queue = traffic.lasting ? waiting_lasting_ : waiting_;
   queue.push_back(*call);
   if (options.deadline_ms && *options.deadline_ms <= executor_.now_ms()) {
     call->fail_unsent(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
+    return call;
+  }
+  if (traffic.urgent &&
+      try_open(*call, path, options.metadata, /*verified=*/true, /*bypass=*/true)) {
     return call;
   }
   if (queue.size() == 1 && try_open(*call, path, options.metadata)) return call;
@@ -237,9 +254,9 @@ void Subchannel::Impl::admit() {
 }
 
 bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Metadata& metadata,
-                                bool verified) {
+                                bool verified, bool bypass) {
   for (Connection& connection : connections_) {
-    if (connection.verified != verified) continue;
+    if (connection.verified != verified || (verified && connection.bypass != bypass)) continue;
     if (connection.reserved && call.list == &waiting_lasting_) continue;
     if (connection.given_up || !connection.link->can_open()) continue;
     http::Headers& headers = head_.headers;
@@ -259,7 +276,7 @@ bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Met
     if (stream == nullptr) continue;
     call.list->remove(call);
     open_.push_back(call);
-    call.opened(*stream);
+    call.opened(*stream, connection.bypass);
     return true;
   }
   return false;
@@ -324,6 +341,26 @@ void Subchannel::Impl::connect() {
   update_state();
 }
 
+void Subchannel::Impl::open_bypass() {
+  const auto in_the_way = [](const Connection& each) {
+    return !each.given_up && (each.bypass || !each.verified);
+  };
+  if (!accepts_calls() || backoff_timer_.armed() || std::ranges::any_of(connections_, in_the_way)) {
+    return;
+  }
+  connect();
+  connections_.back().reserved = false;
+  connections_.back().bypass = true;
+}
+
+void Subchannel::Impl::close_bypass() {
+  for (Connection& connection : connections_) {
+    if (!std::exchange(connection.bypass, false)) continue;
+    connection.given_up = true;
+    connection.link->drain();
+  }
+}
+
 void Subchannel::Impl::retry() {
   if (usable() == 0 && wanted_) {
     connect();
@@ -386,6 +423,7 @@ size_t Subchannel::Impl::end_silent(uint64_t since_ms, const Status& why, uint64
     connection.linger->arm(linger_ms);
   }
   if (linger_ms != 0 && ended > 0) {
+    for (Connection& each : connections_) each.bypass = false;
     last_error_ = why;
     retry();
   }
@@ -428,6 +466,7 @@ void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnect
 void Subchannel::Impl::give_up(Connection& connection) {
   if (!connection.link->why_closed().ok()) last_error_ = connection.link->why_closed();
   if (std::exchange(connection.given_up, true)) return;
+  for (Connection& each : connections_) each.bypass = false;
   const uint64_t now = executor_.now_ms();
   bool pause = true;
   if (connection.was_ready) {
@@ -490,9 +529,13 @@ Subchannel::~Subchannel() = default;
 
 std::unique_ptr<ClientCall> Subchannel::start(std::string_view path, const CallOptions& options,
                                               ClientHandler& handler) {
-  return impl_->start_verified(path, options, handler, /*lasting=*/false);
+  return impl_->start_verified(path, options, handler, {});
 }
-CallTarget& Subchannel::lasting() { return impl_->lasting(); }
+CallTarget& Subchannel::target(Traffic traffic) { return impl_->target(traffic); }
+void Subchannel::open_bypass() { impl_->open_bypass(); }
+void Subchannel::close_bypass() { impl_->close_bypass(); }
+bool Subchannel::has_bypass() const { return impl_->has_bypass(); }
+uint64_t Subchannel::bulk_received_ms() const { return impl_->bulk_received_ms(); }
 bool Subchannel::accepts_calls() const { return impl_->accepts_calls(); }
 bool Subchannel::has_unverified() const { return impl_->has_unverified(); }
 CallTarget& Subchannel::unverified() { return *impl_; }

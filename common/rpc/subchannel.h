@@ -56,7 +56,7 @@ struct SubchannelOptions {
   size_t max_waiting_calls = 10'000;
   // Connections used side by side once the peer's stream limit is reached on those there are.
   size_t max_connections = 4;
-  // The same for the calls of Subchannel::lasting(), for which waiting frees no stream.
+  // The same for lasting calls, for which waiting frees no stream.
   size_t max_lasting_connections = 256;
   // A new connection carries only the calls of Subchannel::unverified() until admit() is called.
   // Other calls wait as they do for a connection. Requires a listener.
@@ -91,9 +91,24 @@ class Subchannel final : public CallTarget {
   std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
                                     ClientHandler& handler) override;
 
-  // Starts calls that may stay open indefinitely. They cannot starve other calls: they wait in a
-  // queue of their own, and once there are several connections, one is closed to them.
-  CallTarget& lasting();
+  struct Traffic {
+    // The calls may stay open indefinitely. They cannot starve others: they wait in a queue of their
+    // own, and once there are several connections, one is closed to them.
+    bool lasting = false;
+    // They use the bypass if there is one.
+    bool urgent = false;
+  };
+  CallTarget& target(Traffic traffic);
+
+  // A bypass is a further connection for urgent calls only, so that their responses do not queue
+  // behind downloads. It becomes an ordinary connection if another is lost.
+  void open_bypass();
+  // Its calls continue until they end.
+  void close_bypass();
+  // Whether it accepts calls.
+  bool has_bypass() const;
+  // Executor::now_ms() when another connection last received a full packet of a response.
+  uint64_t bulk_received_ms() const;
 
   // With verify_connections: whether a connection awaits admit(). At most one does at a time.
   bool has_unverified() const;

@@ -33,6 +33,8 @@ Call::Held::Held(Call& call)
       timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {
   if (!call.options_.wait_for_ready || !call.options_.deadline_ms) return;
   if (call.kind_.stream || call.is_write()) return;
+  if (!rpc::find(call.options_.metadata, "client-api-version"))
+    return;  // only etcd's client sends it
   const uint64_t deadline_ms = *call.options_.deadline_ms;
   const uint64_t left_ms = deadline_ms - std::min(deadline_ms, call.upstream_.executor().now_ms());
   give_up_ms = deadline_ms - std::min(left_ms / 4, kRetryMarginMs);
@@ -106,7 +108,8 @@ void Call::start_attempt(Endpoint& endpoint) {
   const ReportedHistory& reported = endpoint.history();
   const uint64_t expected =
       reported.current() ? upstream_.history_.id() : upstream_.history_.expected_id();
-  rpc::CallTarget& target = kind_.stream ? endpoint.connection().lasting() : endpoint.connection();
+  rpc::CallTarget& target =
+      endpoint.connection().target({.lasting = kind_.stream, .urgent = for_leader_});
   if (expected == 0 || (reported.current() && reported.id() == expected)) {
     attempt_ = target.start(path_, options_, *this);
   } else {
@@ -150,7 +153,7 @@ bool Call::needs_connection() const {
 }
 
 void Call::send(std::string_view message) {
-  if (kind_.stream && path_.ends_with("/LeaseKeepAlive") && unanswered_++ == 0) {
+  if (is_keep_alive() && unanswered_++ == 0) {
     progress_us_ = upstream_.executor().now_us();
     upstream_.lag_monitor_.schedule_round();
   }

@@ -30,8 +30,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // bounds the number and the size of held calls: one that finds no room does not wait.
   static constexpr size_t kHeldBytes = 2048;
 
-  // A held read fails with a quarter of its time left, or this much. etcd's client then retries it,
-  // at another proxy if it has one.
+  // A held read of etcd's Go client fails with a quarter of its time left, or this much. That client
+  // then retries it, at another proxy if it has one.
   static constexpr uint64_t kRetryMarginMs = 1000;
 
   // As Upstream::start().
@@ -95,6 +95,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // Starts an attempt at another member; false if there is none.
   bool repeat(bool usable_only = false);
   void answered();
+  bool is_keep_alive() const { return kind_.stream && path_.ends_with("/LeaseKeepAlive"); }
   bool is_write() const { return !kind_.stream && kind_.repeat == Repeat::kNever; }
 
   Upstream& upstream_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "etcd/errors.h"
+#include "etcd/usage/forwarded.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/call.h"
 
@@ -40,7 +41,8 @@ Endpoint::Endpoint(Upstream& upstream, std::string address)
               options_.fallback_dialer_for ? options_.fallback_dialer_for(address_) : nullptr),
       connection_(executor_, dialer_, upstream.entropy(), address_,
                   with_verification(options_.connection_for(address_)), this),
-      read_probe_(executor_, connection_, options_.account, [this] { publish_probe(); }),
+      read_probe_(executor_, connection_.target({.urgent = true}), options_.account,
+                  [this] { publish_probe(); }),
       probe_timer_(executor_, [this] { probe(); }),
       silence_timer_(executor_, [this] { leave_if_silent(); }),
       ejection_timer_(executor_,
@@ -327,6 +329,7 @@ void Endpoint::probe() {
   }
   const bool redial_due = executor_.now_ms() >= connected_ms_ + options_.probe_interval_ms;
   if (foreign_ && redial_due) return redial();
+  close_idle_bypass();
   if (adopt_probe()) return;
   // Waiting for another loop's result counts toward the timeout, so all loops give up together.
   const bool waited = can_share_probes() && executor_.now_ms() >= own_probe_->expires_ms;
@@ -338,14 +341,46 @@ void Endpoint::probe() {
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();
   if (options_.account != nullptr && !foreign_) options_.account->sign(call);
-  rpc::CallTarget& target = connection_.has_unverified() ? connection_.unverified() : connection_;
+  rpc::CallTarget& target = connection_.has_unverified() ? connection_.unverified()
+                                                         : connection_.target({.urgent = true});
+  late_timer_.arm(kBypassAfterMs);
   status_probe_.send(target, std::move(call), /*needs_ids=*/!identified_,
                      [this](const StatusProbe::Answer& answer) {
+                       late_timer_.cancel();
                        if (!identify(answer)) return;
+                       const bool had_bypass = connection_.has_bypass();
                        on_probe_answer(answer.result, answer.response);
                        upstream_.on_probed(*this, answer.result.status);
+                       if (!had_bypass && connection_.has_bypass()) move_keep_alives();
                        publish_probe();
                      });
+}
+
+void Endpoint::on_probe_late() {
+  if (!connected()) return;
+  late_timer_.arm(kBypassAfterMs);
+  if (connection_.bulk_received_ms() <= probed_ms_ + kBypassAfterMs / 2) return;
+  // A fleet that only reloads its mirrors must not double its handshakes.
+  const bool has_clients = std::ranges::any_of(in_flight_, [](const Call* call) {
+    return rpc::find(call->options_.metadata, usage::kForwardedFor).has_value();
+  });
+  if (has_clients) connection_.open_bypass();
+}
+
+void Endpoint::close_idle_bypass() {
+  const bool idle = executor_.now_ms() >= connection_.bulk_received_ms() + kBypassIdleMs;
+  if (!idle || !connection_.has_bypass()) return;
+  connection_.close_bypass();
+  move_keep_alives();
+}
+
+void Endpoint::move_keep_alives() {
+  const Status why = unavailable("gatehouse-proxy: the stream moves to another connection");
+  for (size_t i = in_flight_.size(); i-- > 0;) {
+    if (i >= in_flight_.size()) continue;
+    Call& call = *in_flight_[i];
+    if (call.is_keep_alive()) call.move_away(why);
+  }
 }
 
 void Endpoint::on_probe_answer(const rpc::CallResult& result, std::string_view response) {

@@ -11,6 +11,9 @@
 // If all members are silent, the network may only be interrupted. Calls that cannot be repeated
 // then stay on the old connection, as a direct client's would, while a new one is dialed.
 //
+// On a slow link, one client's downloads would delay the others' renewals and writes by seconds.
+// While they delay the probe, those calls and the probes use a connection of their own.
+//
 // An address may lead to another server at any time. A new connection therefore carries only probes
 // until its server has identified itself and the HistoryChoice accepts it. A connection to a
 // foreign server is replaced once per probe interval, which resolves the name again
@@ -56,6 +59,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   static constexpr uint64_t kRecoveryMs = 5000;
   // Even an idle connection is probed once in this many intervals, so that firewalls keep it.
   static constexpr uint64_t kMaxSharedIntervals = 30;
+  // The bypass opens when a probe is this late, and closes when downloads have paused for so long.
+  static constexpr uint64_t kBypassAfterMs = 250;
+  static constexpr uint64_t kBypassIdleMs = 2000;
 
   Endpoint(Upstream& upstream, std::string address);
 
@@ -193,6 +199,10 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // A probe had no answer.
   void leave_if_silent();
   bool another_answers() const;
+  void on_probe_late();
+  void close_idle_bypass();
+  // Makes the keep-alive streams start again, on the connection that is now the right one.
+  void move_keep_alives();
   // What a probe has found.
   void set_answering(bool answering, std::string_view why);
 
@@ -248,6 +258,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   std::optional<SharedProbes::Probe> own_probe_;
   uint64_t unanswered_ms_ = 0;  // when the last probe without an answer was sent
   env::Timer silence_timer_;
+  env::Timer late_timer_{executor_, [this] { on_probe_late(); }};
   env::Timer ejection_timer_;
   env::Timer recovery_timer_;  // armed while it is recovering
   Health health_ = Health::kGood;

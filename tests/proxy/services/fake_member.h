@@ -100,11 +100,15 @@ class FakeMember {
   bool ignores_watch_ids = false;
   uint64_t renewal_ms = 0;  // as an etcd follower, it renews one lease of a stream at a time
   std::vector<int64_t> renewed;
+  size_t renewal_streams = 0;
 
  private:
   class Renewals final : public rpc::ServerHandler {
    public:
-    Renewals(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {}
+    Renewals(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {
+      ++member_.renewal_streams;
+    }
+    ~Renewals() override { --member_.renewal_streams; }
 
     void on_message(std::string_view bytes) override {
       CHECK(rpc::parse_message(bytes, request_).ok());

@@ -97,7 +97,11 @@ TEST_F(DuringAnOutage, AQuietCallOutlastsSilences) {
 
 TEST_F(DuringAnOutage, AReadFailsInTimeForAnotherProxy) {
   stop_member();
-  const rpc::CallOptions options{.deadline_ms = rig.sim.now_ms() + 5000};
+  const rpc::CallOptions options{.metadata = {{"client-api-version", "3.7"}},
+                                 .deadline_ms = rig.sim.now_ms() + 5000};
+  const Recorder& other_client =
+      unary(*proxied, client::kRange.path, client::prefix_request("k").SerializeAsString(),
+            {.deadline_ms = options.deadline_ms});
   const Recorder& read = unary(*proxied, client::kRange.path,
                                client::prefix_request("k").SerializeAsString(), options);
   const Recorder& write = put(*proxied, options);
@@ -107,6 +111,7 @@ TEST_F(DuringAnOutage, AReadFailsInTimeForAnotherProxy) {
   EXPECT_EQ(read.status(),
             "Unavailable: gatehouse-proxy: no member is reachable: dial m1:1: connection refused");
   EXPECT_FALSE(write.finished());
+  EXPECT_FALSE(other_client.finished());
   proxy->upstream.end_outage_wait();
   rig.sim.advance(10);
   EXPECT_EQ(write.code(), StatusCode::kUnavailable);

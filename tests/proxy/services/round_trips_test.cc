@@ -70,6 +70,46 @@ TEST_F(RoundTrips, TheRenewalsOfOneStreamOverlapAtAFollower) {
   EXPECT_EQ(round_trips(ours, 1000), 1 + KeepAlives::kRenewalsPerStream);
 }
 
+TEST_F(RoundTrips, ExtraRenewalStreamsAreFewAndEndWithTheBurst) {
+  member.renewal_ms = 10;
+  for (int i = 0; i < 20; ++i) stream(*proxied, client::kLeaseKeepAlive.path, {});
+  for (int burst = 0; burst < 2; ++burst) {
+    for (const Recorder& each : calls) {
+      for (const std::string& request : many(320, renewal)) each.call->send(request);
+    }
+    rig.sim.advance(kRoundTripMs);
+    EXPECT_EQ(member.renewal_streams, 20 + KeepAlives::kMaxExtraStreams);
+    rig.sim.advance(5000);
+    EXPECT_EQ(member.renewal_streams, 20U);
+  }
+  for (const Recorder& each : calls) EXPECT_EQ(each.messages.size(), 640U);
+}
+
+TEST_F(RoundTrips, RenewalsAndWritesBypassDownloads) {
+  rig.network.set_link("client", testing::kMember,
+                       {.delay_ms = kRoundTripMs / 2, .window_bytes = 8192});
+  direct.reset();
+  rig.network.reset_all(testing::kMember);
+  rig.sim.advance(5000);
+  const Recorder& lease = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)});
+  for (int i = 0; i < 20; ++i) {
+    const std::string key = "/" + std::to_string(i) + "/large";
+    member.put(key, std::string(100'000, 'v'));
+    get(key);
+  }
+  const Recorder& download = calls.back();
+  rig.sim.advance(4000);
+  lease.call->send(renewal(1));
+  EXPECT_EQ(round_trips(lease, 2), 1U);
+  EXPECT_EQ(round_trips(unary(*proxied, "/etcdserverpb.KV/Put", ""), 1), 1U);
+  EXPECT_FALSE(download.finished());
+  rig.sim.advance(60'000);
+  EXPECT_EQ(download.code(), StatusCode::kOk);
+  EXPECT_EQ(rig.network.open_connections(testing::kMember), 1U);
+  lease.call->send(renewal(1));
+  EXPECT_EQ(round_trips(lease, 3), 1U);
+}
+
 TEST_F(RoundTrips, UnansweredRequestsAreBounded) {
   member.renewal_ms = member.watch_delay_ms = 60'000;
   stream(*proxied, client::kLeaseKeepAlive.path, many(5000, renewal));
