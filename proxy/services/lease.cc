@@ -74,7 +74,7 @@ class KeepAlives::Call final : public rpc::ServerHandler {
 
   struct Renewal {
     int64_t lease;
-    std::optional<std::string> response{};
+    std::optional<std::string> response;
   };
 
   struct Stream final : rpc::ClientHandler {
