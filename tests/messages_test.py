@@ -44,6 +44,7 @@ NO_ENTRY = {
         "looking for the cluster",
         "lock …: being made",
         "lost the connection to a member",
+        "gatehouse-proxy: the stream moves to another connection",
         "the lease of this host's services has expired; registering them again",
         "the lease of this proxy's registration has expired; registering again",
         "this host's services stay registered until their lease expires",

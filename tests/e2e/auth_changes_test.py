@@ -242,7 +242,8 @@ class Changes(AuthCase):
         token = self.used_token("former")
         self.relay.cut()
         self.admin.as_root("auth/user/revoke", name="former", role="app")
-        wait_for(lambda: not any(self.surfaces(self.front)[name](token) for name in ("serializable read", "/services", "/cluster/services")),
+        surfaces = self.surfaces(self.front, timeout_s=1.5)
+        wait_for(lambda: not any(surfaces[name](token) for name in ("serializable read", "/services", "/cluster/services")),
                  "the cached permission to expire", CACHE_BOUND_S)
         self.check_outage(token)
         self.relay.mend()
