@@ -22,8 +22,9 @@ bool Sources::confirm(std::string_view response) {
   if (id != 0) history_id_ = id;
   std::set<uint64_t> listed;
   for (const etcdserverpb::Member& member : list.members()) listed.insert(member.id());
-  // Another proxy may list itself instead of the members.
-  return !listed.contains(list.header().member_id()) || std::ranges::includes(listed, members_);
+  // Another proxy may list itself instead of the members. That of etcd has no ID.
+  const uint64_t responder = list.header().member_id();
+  return responder == 0 || !listed.contains(responder) || std::ranges::includes(listed, members_);
 }
 
 }  // namespace gatehouse::mirror

@@ -8,6 +8,7 @@
 #include "etcd/lasting_methods.h"
 #include "etcd/response_header.h"
 #include "etcd/rpcs.h"
+#include "etcd/usage/forwarded.h"
 #include "proxy/upstream/endpoint.h"
 
 namespace gatehouse::upstream {
@@ -18,6 +19,20 @@ namespace {
 bool crossed_goaway(const rpc::CallResult& result) {
   return result.executed == rpc::Executed::kNo &&
          result.status.message().find("GOAWAY NO_ERROR") != std::string::npos;
+}
+
+// etcd's gRPC proxy passes on the members' errors with the code Unknown. These are the ones that
+// the proxy's own calls act on.
+Status with_members_code(const Status& status) {
+  namespace errors = etcd::errors;
+  for (const errors::Error& error :
+       {errors::kCompacted, errors::kFutureRevision, errors::kNoSpace, errors::kLeaseNotFound,
+        errors::kLeaseExists, errors::kNoLeader, errors::kTimedOut, errors::kLeaderFailed,
+        errors::kPermissionDenied, errors::kUserEmpty, errors::kInvalidToken,
+        errors::kOldAuthRevision}) {
+    if (error.matches(status)) return error.status();
+  }
+  return status;
 }
 
 bool is_for_leader(std::string_view path) {
@@ -66,12 +81,17 @@ bool Call::hold() {
   for (const auto& [name, value] : options_.metadata) bytes += name.size() + value.size();
   if (held_) held_->memory.reset();
   client_memory::OptionalHold memory = client_memory::try_hold(bytes);
-  if (!memory) return false;
+  const bool full = memory == nullptr;
+  if (full && upstream_.hold_timer_.armed()) return false;  // a member may be about to answer
   if (!held_) held_ = std::make_unique<Held>(*this);
   held_->memory = std::move(memory);
-  if (held_->give_up_ms <= now_ms) {
-    held_->refusal = upstream_.why_unreachable();
+  if (full) {
+    held_->refusal = unavailable(upstream_.why_unreachable().message() +
+                                 "; the calls that wait have filled --response-memory-bytes");
+    wake();
+    return true;
   }
+  if (held_->give_up_ms <= now_ms) held_->refusal = upstream_.why_unreachable();
   held_->timer.arm(std::min(hold_ms, std::clamp(held_->give_up_ms, now_ms, deadline_ms) - now_ms));
   return true;
 }
@@ -220,6 +240,10 @@ void Call::on_part(std::string_view bytes, size_t remaining) {
 
 void Call::on_finish(const rpc::CallResult& result) {
   rpc::CallResult kept = result;  // it may belong to the attempt
+  if (kept.status.code() == StatusCode::kUnknown &&
+      !rpc::find(options_.metadata, usage::kForwardedFor)) {
+    kept.status = with_members_code(kept.status);
+  }
   // Behind a load balancer, the end of a stream is all that shows that a member has restarted.
   if (kind_.stream && kind_.max_connection != kAnyConnection &&
       !etcd::errors::kNoLeader.matches(kept.status)) {

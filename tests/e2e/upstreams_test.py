@@ -3,12 +3,14 @@
 
 import re
 import subprocess
+import time
 
 from tests.e2e import support
 from tests.lib import cluster, etcd_grpc
 from tests.lib.cluster import OURS, EtcdCluster, wait_for
 from tests.lib.etcd_grpc import grpc, message
 from tests.lib.etcd_rest import post, request
+from tests.lib.mirrors import attract
 
 
 class Upstreams(support.Case):
@@ -17,12 +19,14 @@ class Upstreams(support.Case):
         self.addCleanup(client.close)
         return client
 
-    def behind_etcds_proxy(self):
+    def behind_etcds_proxy(self, *flags):
         members = self.enterContext(EtcdCluster(1, kind=OURS))
-        theirs = cluster.Proxy(members.endpoints, cluster.server_binary(cluster.ETCD_34), self.scratch())
+        # By default, it lists itself in place of the members.
+        theirs = cluster.Proxy(members.endpoints, cluster.server_binary(cluster.ETCD_34), self.scratch(),
+                               ["--advertise-client-url=127.0.0.1:23790"])
         self.keep(theirs)
         theirs.start()
-        return self.proxy([theirs.endpoint])
+        return self.proxy([theirs.endpoint], *flags)
 
     def test_watchers_get_their_own_events_through_etcds_proxy(self):
         client = self.client(self.behind_etcds_proxy())
@@ -38,6 +42,22 @@ class Upstreams(support.Case):
             client.put(key, "v")
             response = watch.receive()
             self.assertEqual((response.watch_id, response.events[0][1].key), (number, key))
+
+    def test_a_mirror_is_fed_through_etcds_proxy(self):
+        proxy = self.behind_etcds_proxy("--mirror=*")
+        client = self.client(proxy)
+        attract(client, "k")
+        watch = client.watch()
+        self.assertTrue(watch.create("k").created)
+        for number in range(20):
+            revision = client.put("k", str(number)).revision
+            self.assertEqual(watch.events(1)[0][1].mod_revision, revision)
+        etcd_grpc.Client(proxy.upstream[0]).compact(revision)
+        for number in range(20):  # for longer than events pass without a successful check
+            time.sleep(0.2)
+            revision = client.put("k", str(number)).revision
+            self.assertEqual(watch.events(1)[0][1].mod_revision, revision)
+        self.assertNotIn("a source of the mirror was replaced", proxy.log())
 
     def test_a_rest_renewal_passes_etcds_proxy(self):
         proxy = self.behind_etcds_proxy()

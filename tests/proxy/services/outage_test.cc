@@ -200,6 +200,7 @@ TEST_F(DuringAnOutage, WaitingCallsAreBounded) {
     EXPECT_GT(held, 0U);
     EXPECT_LE(held, kRoom / (bytes + 2048));
     EXPECT_EQ(calls.back().code(), StatusCode::kUnavailable);
+    EXPECT_NE(calls.back().status().find("--response-memory-bytes"), std::string::npos);
     const int64_t before = member.revision;
     start_member();
     EXPECT_EQ(member.revision - before, static_cast<int64_t>(held));
