@@ -96,8 +96,9 @@ class KeepAlives::Call final : public rpc::ServerHandler {
     const auto load = [](const auto& stream) {
       return stream->half_closed ? SIZE_MAX : stream->unanswered.size();
     };
+    const size_t enough = service_.upstream_.has_history() ? SIZE_MAX : kRenewalsPerStream;
     for (const auto& stream : streams_) {
-      if (load(stream) < kRenewalsPerStream) return *stream;
+      if (load(stream) < enough) return *stream;
     }
     if (streams_.empty() ||
         (streams_.size() < kMaxStreams && service_.extra_streams_ < kMaxExtraStreams)) {

@@ -1,9 +1,11 @@
 // Lease.LeaseKeepAlive. A renewal goes to a member as soon as the client sends it, and never
-// otherwise, so the lease of a silent client expires on time. Responses keep the requests' order.
+// otherwise, so the lease of a silent client expires on time. During an outage, it waits like any
+// other call while its client's stream is open. Responses keep the requests' order.
 //
-// Each client's stream has its own upstream streams, at the leader if that is known. It gets more
-// of them for as long as many renewals are unanswered, because an etcd follower forwards the renewals of one
-// stream one at a time. When an upstream stream is lost, another takes its unanswered renewals.
+// Each client's stream has its own upstream stream, at the leader if that is known. In front of
+// etcd, whose followers forward the renewals of a stream one at a time, it gets more while many are
+// unanswered. Gatehouse's followers overlap them, and would serve many streams unevenly. When an
+// upstream stream is lost, another takes its unanswered renewals.
 //
 // Thread: the loop's.
 #pragma once

@@ -127,6 +127,8 @@ class Upstream final : private env::TurnEndHook {
   bool usable() const;
   // Such a member has reported a leader. False if the members refuse their status.
   bool has_leader() const;
+  // The members report a history, so they are Gatehouse's.
+  bool has_history() const { return history_.id() != 0; }
   // Whether a call with wait_for_ready would be held now.
   bool holds_calls() { return hold_ms(/*wait_for_ready=*/true) != 0; }
   // For a shutdown: the calls that an outage holds fail, so that their clients can go elsewhere.
