@@ -35,6 +35,16 @@ bool shrink_batches(Records& records, const Write& write, const Status& status) 
   return true;
 }
 
+// Halves the first of last_writes(), if it is a batch. Its nested operations count toward the limit.
+bool split_first(std::vector<etcdserverpb::TxnRequest>& writes) {
+  const int count = writes.front().success_size();
+  if (count < 2 || writes.front().compare_size() > 0) return false;
+  writes.insert(writes.begin(), writes.front());
+  writes[0].mutable_success()->DeleteSubrange(count / 2, count - count / 2);
+  writes[1].mutable_success()->DeleteSubrange(0, count / 2);
+  return true;
+}
+
 }  // namespace
 
 LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
@@ -354,7 +364,7 @@ bool LeasedRecords::read_back() {
   etcdserverpb::TxnRequest request;
   std::vector<std::string> keys;
   auto next = records_.known.upper_bound(*audited_key_);
-  for (; next != records_.known.end() && keys.size() < kMaxOperations; ++next) {
+  for (; next != records_.known.end() && std::ssize(keys) < records_.max_operations; ++next) {
     client::then_get(request, keys.emplace_back(next->first));
   }
   audited_key_ = next == records_.known.end() ? std::nullopt : std::optional(keys.back());
@@ -362,6 +372,11 @@ bool LeasedRecords::read_back() {
   caller_.call(
       client::kTxn, request,
       [this, keys = std::move(keys)](const Status& status, const etcdserverpb::TxnResponse& read) {
+        if (etcd::errors::kTooManyOps.matches(status) && keys.size() > 1) {
+          records_.max_operations = static_cast<int>(keys.size() / 2);
+          audited_key_.emplace();
+          return step();
+        }
         if (!status.ok()) return on_failure("the records were not read back", status);
         refusal_.clear();
         failure_.clear();
@@ -509,10 +524,13 @@ void LeasedRecords::send_last(std::vector<etcdserverpb::TxnRequest> writes, cons
     return caller_.call(client::kLeaseRevoke, client::revoke_request(records_.lease),
                         [this](const Status& status, const auto&) { finish_withdrawal(status); });
   }
-  const etcdserverpb::TxnRequest next = std::move(writes.front());
-  writes.erase(writes.begin());
+  const etcdserverpb::TxnRequest next = writes.front();
   caller_.call(client::kTxn, next, [this, writes, error](const Status& status, const auto&) {
-    send_last(writes, error.ok() ? status : error);
+    std::vector<etcdserverpb::TxnRequest> rest = writes;
+    if (etcd::errors::kTooManyOps.matches(status) && split_first(rest))
+      return send_last(rest, error);
+    rest.erase(rest.begin());
+    send_last(rest, error.ok() ? status : error);
   });
 }
 

@@ -98,7 +98,10 @@ std::vector<TxnRequest> last_writes(const Records& records, int64_t linger_lease
     if (writes.empty() || is_full(records, writes.back())) writes.emplace_back();
     TxnRequest& move = *writes.back().add_success()->mutable_request_txn();
     client::if_on_lease(move, key, records.lease);
-    client::then_put(move, key, records.wanted.at(key).value, linger_lease);
+    // On a slow link, sending all values again could take as long as they linger.
+    const std::string& value = records.wanted.at(key).value;
+    const bool current = !presence && known.value == value;
+    client::then_put(move, key, current ? "" : value, linger_lease).set_ignore_value(current);
     if (presence) records.presence->add_write(move, key, linger_lease);
   }
   writes.insert(writes.end(), deletions.begin(), deletions.end());

@@ -175,7 +175,8 @@ class FakeCluster {
         pair->set_mod_revision(found->second.revision);
       } else if (operation.has_request_put()) {
         const auto& put = operation.request_put();
-        records_[put.key()] = {put.value(), put.lease(), ++revision_};
+        const std::string value = put.ignore_value() ? records_.at(put.key()).value : put.value();
+        records_[put.key()] = {value, put.lease(), ++revision_};
       } else if (records_.erase(operation.request_delete_range().key()) > 0) {
         deleted.push_back(operation.request_delete_range().key());
       }

@@ -322,5 +322,19 @@ TEST_F(ManyRecords, AreWrittenInTheBatchesThatTheMembersAccept) {
   drain_all();
 }
 
+TEST_F(ManyRecords, AreReadBackAndLingerInSmallerBatchesThanTheyWereWritten) {
+  start();
+  claim_all("1");
+  cluster_.max_operations = 8;
+  sim_.advance(60'000);
+  EXPECT_GE(cluster_.reads, static_cast<int>(kCount) / 8);
+  EXPECT_EQ(log_.count("not read back"), 0U);
+  cluster_.max_operations = 3;
+  ASSERT_TRUE(withdraw());
+  EXPECT_EQ(log_.count("stay registered"), 0U);
+  ASSERT_EQ(cluster_.keys().size(), kCount);
+  EXPECT_EQ(cluster_.keys().begin()->second, "1");
+}
+
 }  // namespace
 }  // namespace gatehouse::agent
