@@ -41,7 +41,8 @@ void OwnCall::on_finish(const rpc::CallResult& result) {
       (token_.empty() && result.status.code() == StatusCode::kPermissionDenied);
   if (needs_token && !std::exchange(repeated_, true)) {
     // Another loop may have signed in meanwhile.
-    if (sign_in_.account().token() != token_) return repeat();
+    const std::string token = sign_in_.account().token();
+    if (token != token_ && !token.empty()) return repeat();
     refusal_ = result;
     if (sign_in_.wait(login_)) return;
   }
@@ -49,7 +50,13 @@ void OwnCall::on_finish(const rpc::CallResult& result) {
 }
 
 void OwnCall::on_login() {
-  if (login_.take().ok()) return repeat();
+  const Result<std::string> token = login_.take();
+  if (token.ok()) return repeat();
+  // The callers take a refusal for the members' verdict on the account.
+  if (SignIn::is_temporary(token.status())) {
+    return handler_.on_finish(
+        {unavailable("cannot sign in: " + token.status().message()), {}, rpc::Executed::kNo});
+  }
   const rpc::CallResult refusal = std::move(refusal_);  // this may end in the call below
   handler_.on_finish(refusal);
 }

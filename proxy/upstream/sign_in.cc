@@ -5,19 +5,14 @@
 
 namespace gatehouse::upstream {
 
-namespace {
-
-// The member is a learner, has no leader or is busy. That says nothing about the password, and a
-// pause would use up most of the time in which this host's lease must be renewed.
-bool is_temporary(const Status& refusal) {
+// A pause would use up most of the time in which this host's lease must be renewed.
+bool SignIn::is_temporary(const Status& refusal) {
   return refusal.code() == StatusCode::kFailedPrecondition ||
          refusal.code() == StatusCode::kUnavailable ||
          refusal.code() == StatusCode::kDeadlineExceeded ||
          refusal.code() == StatusCode::kResourceExhausted ||
          etcd::errors::kTooManyRequests.matches(refusal);
 }
-
-}  // namespace
 
 bool SignIn::wait(etcd::Login::Waiter& waiter) {
   if (!in_flight()) {

@@ -27,6 +27,9 @@ class SignIn {
 
   Account& account() { return account_; }
 
+  // The member is a learner, has no leader or is busy, which says nothing about the password.
+  static bool is_temporary(const Status& refusal);
+
   // False: there is nothing to wait for, the members have just refused name and password.
   bool wait(etcd::Login::Waiter& waiter);
   // Signs in although no call waits, unless that was tried within kPauseMs.

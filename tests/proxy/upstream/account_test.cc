@@ -135,6 +135,15 @@ TEST_F(AccountTest, ATokenThatAnotherLoopGotIsTaken) {
   EXPECT_EQ(sign_ins_, 0);
 }
 
+TEST_F(AccountTest, ATokenThatAnotherCallHasClearedIsReplaced) {
+  account_.set_token("expired");
+  const std::unique_ptr<Read> read = begin(kOwn);
+  account_.set_token("");
+  member_.rig.sim.run_until_idle();
+  EXPECT_EQ(read->error, "");
+  EXPECT_EQ(sign_ins_, 1);
+}
+
 TEST_F(AccountTest, AWrongPasswordIsNotTriedAllTheTime) {
   password_ = "another";
   for (int i = 0; i < 5; ++i) EXPECT_EQ(read(kOwn), "etcdserver: user name is empty");
@@ -168,7 +177,7 @@ TEST_F(AccountTest, IsAcceptedWhenAuthenticationIsOff) {
 
 TEST_F(AccountTest, ALearnersRefusalNeitherAcceptsTheAccountNorPausesLogins) {
   learner_ = true;
-  EXPECT_EQ(read(kOwn), "etcdserver: user name is empty");
+  EXPECT_EQ(read(kOwn), "cannot sign in: etcdserver: rpc not supported for learner");
   EXPECT_FALSE(member_.upstream->check_account());
   learner_ = false;
   EXPECT_EQ(read(kOwn), "");
