@@ -28,6 +28,7 @@ std::string audit_line(const AuditEntry& entry) {
   };
   json.begin_object().field("time", current_time()).field("address", printable(entry.address));
   optional("forwarded_for", entry.forwarded_for);
+  optional("purpose", entry.purpose);
   optional("certificate", entry.certificate);
   json.field("user", printable(entry.user));
   optional("route", entry.route);

@@ -13,6 +13,7 @@ namespace gatehouse::usage {
 struct AuditEntry {
   std::string address;
   std::string forwarded_for;
+  std::string purpose;
   std::string certificate;
   std::string user;
   std::string_view route;

@@ -113,6 +113,9 @@ CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::
   entry_ = std::make_unique<AuditEntry>();
   entry_->address = peer.address;
   entry_->forwarded_for = forwarded;
+  if (!rpc::find(metadata, kForwardedFor)) {
+    entry_->purpose = rpc::find(metadata, kPurpose).value_or("").substr(0, kMaxForwardedBytes);
+  }
   if (peer.certificate_verified) entry_->certificate = peer.certificate_common_name;
   entry_->route = recorder.options().route;
   entry_->method = method.name;

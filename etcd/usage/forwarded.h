@@ -11,6 +11,9 @@
 namespace gatehouse::usage {
 
 inline constexpr std::string_view kForwardedFor = "x-gatehouse-for";
+// Marks a request that the proxy makes for itself, perhaps with a client's credentials. It only
+// labels the line in the audit log, and does not count beside kForwardedFor.
+inline constexpr std::string_view kPurpose = "x-gatehouse-purpose";
 
 // A copy of the client's metadata with its address, in place of any that it claimed.
 inline rpc::Metadata forwarded_metadata(const rpc::Metadata& metadata, std::string_view address) {
