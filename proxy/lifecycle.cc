@@ -26,7 +26,7 @@ void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std:
     if (mirror->by_use() || mirror->serving(/*named=*/true)) continue;
     const std::string name = "mirror \"" + mirror->prefix() + '"' + suffix;
     lacking.insert(name);
-    if (route.mirror_copies && !mirror->from_disk()) {
+    if (route.mirror_copies && mirror->condition().contents != mirror::Contents::kSaved) {
       lacking.insert("the disk copy of " + name);
     }
   }

@@ -36,6 +36,10 @@ class Part {
   Part& add_key(std::string_view name, std::string_view key) {
     return add(name, show_keys_ ? key : "(hidden: needs permission to read all keys)");
   }
+  // Likewise for a figure that describes such keys.
+  Part& add_size(std::string_view name, size_t size, bool is_public) {
+    return show_keys_ || is_public ? add(name, size) : add_key(name, {});
+  }
 
   // The items with commas and line feeds between them; "" without any.
   std::string take();

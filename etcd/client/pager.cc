@@ -55,10 +55,12 @@ Result<Pager::Page> Pager::read(std::string_view response, const OnPair& on_pair
   if (revision_ == 0) revision_ = revision;
   done_ = !more;
   if (more && here > 0 && count > here)
-    page.bytes_to_come = response.size() / here * (count - here);
+    page.bytes_to_come = (response.size() - page.header.size()) / here * (count - here);
   next_key_.assign(last_key).push_back('\0');
   if (response.size() < kPageBytes / 2) limit_ = std::min(limit_ * 2, kMaxLimit);
   if (response.size() > kPageBytes) limit_ = std::max<int64_t>(limit_ / 2, 1);
+  keys_ += here;
+  if (small_) limit_ = std::min(limit_, 1 + keys_ / 2);
   return page;
 }
 

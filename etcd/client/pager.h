@@ -29,6 +29,13 @@ class Pager {
   explicit Pager(const etcd::KeyRange& range, int64_t revision = 0, bool serializable = false)
       : next_key_(range.key), end_(range.end), revision_(revision), serializable_(serializable) {}
 
+  // Begins with one key and grows by half, for a caller that may give up. A server builds each page
+  // whole, so that large values would otherwise cost it hundreds of times their size.
+  void start_small() {
+    limit_ = 1;
+    small_ = true;
+  }
+
   // The encoded RangeRequest for the next page.
   std::string request() const;
   size_t max_response_bytes() const { return limit_ > 1 ? 4 * kPageBytes : SIZE_MAX; }
@@ -52,6 +59,8 @@ class Pager {
   int64_t revision_;
   bool serializable_;
   int64_t limit_ = 500;
+  int64_t keys_ = 0;
+  bool small_ = false;
   bool done_ = false;
 };
 

@@ -91,6 +91,10 @@ std::string encode_watch(const etcd::KeyRange& range, const WatchOptions& option
   create.set_prev_kv(options.prev_kv);
   create.set_progress_notify(options.progress_notify);
   create.set_watch_id(options.watch_id);
+  if (options.no_events) {
+    create.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
+    create.add_filters(etcdserverpb::WatchCreateRequest::NODELETE);
+  }
   return request.SerializeAsString();
 }
 

@@ -33,6 +33,7 @@ struct WatchOptions {
   bool prev_kv = false;
   bool progress_notify = false;
   int64_t watch_id = 0;
+  bool no_events = false;  // filters both puts and deletions
 };
 // An encoded WatchRequest that creates a watch. It never asks for fragments: etcd takes time
 // quadratic in the number of events to cut one.

@@ -65,9 +65,9 @@ const FORWARDED = "gatehouse_proxy_cache_forwarded_total";
 const CAUSES = {
   unmirrored: "The key has not been read repeatedly, or automatic mirrors are off",
   linearizable: "The read needs a member anyway. Serializable reads are cached",
-  loading: "The mirror is being loaded",
+  loading: "The mirror is being loaded or verified",
   large: "The range is too large for its use, or for --mirror-max-bytes",
-  hot: "The range is written more often than it is read",
+  hot: "The range's changes cost more bytes than its reads",
   room: "Other automatic mirrors take all the room",
   denied: "The mirror's credentials may not read all of it",
   old: "The members' etcd release is too old",

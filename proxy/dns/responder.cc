@@ -126,7 +126,7 @@ bool Responder::add_external_addresses(const Name& target, Type type, Response& 
 
 bool Responder::is_readable(const mirror::Mirror& mirror) const {
   return mirror.serving(zones_.is_public) || mirror.state() == mirror::State::kFromDisk ||
-         (zones_.is_public && mirror.from_disk());
+         (zones_.is_public && mirror.state() == mirror::State::kDnsOnly);
 }
 
 const mirror::Mirror& Responder::update_index() {

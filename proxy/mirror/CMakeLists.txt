@@ -1,6 +1,6 @@
 # What a mirror holds and how it answers, what is worth one, and its file.
 gatehouse_library(proxy_mirror
-  SOURCES census.cc copy_file.cc entry.cc range.cc store.cc tree.cc
+  SOURCES census.cc condition.cc copy_file.cc decision.cc entry.cc range.cc store.cc tree.cc
   DEPS common_base common_codec common_env etcd)
 
 # Kept true by the members.

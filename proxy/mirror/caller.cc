@@ -4,6 +4,7 @@
 
 #include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
+#include "etcd/usage/forwarded.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
@@ -13,10 +14,15 @@ bool is_denial(const Status& status) {
          status.code() == StatusCode::kUnauthenticated || etcd::is_token_error(status.message());
 }
 
+void Caller::sign(rpc::CallOptions& options) const {
+  options.metadata.insert(options.metadata.end(), credentials.begin(), credentials.end());
+  options.metadata.emplace_back(usage::kPurpose, "mirror");
+}
+
 std::unique_ptr<rpc::ClientCall> Caller::call(upstream::Upstream& upstream, std::string_view path,
                                               rpc::CallOptions options, std::string_view request,
                                               rpc::UnaryDone done, uint64_t max_connection) const {
-  options.metadata.insert(options.metadata.end(), credentials.begin(), credentials.end());
+  sign(options);
   upstream::Target target(
       upstream,
       {.repeat = upstream::Repeat::kUntilAnswered, .own = own, .max_connection = max_connection});
@@ -36,7 +42,7 @@ std::unique_ptr<rpc::ClientCall> Caller::open_watch(upstream::Upstream& upstream
                                                     upstream::CallKind kind,
                                                     rpc::CallOptions options,
                                                     rpc::ClientHandler& handler) const {
-  options.metadata.insert(options.metadata.end(), credentials.begin(), credentials.end());
+  sign(options);
   kind.stream = true;
   kind.own = own;
   return upstream.start(client::kWatch.path, kind, std::move(options), handler);

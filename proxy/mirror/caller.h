@@ -45,6 +45,9 @@ struct Caller {
   std::unique_ptr<rpc::ClientCall> open_watch(upstream::Upstream& upstream, upstream::CallKind kind,
                                               rpc::CallOptions options,
                                               rpc::ClientHandler& handler) const;
+
+ private:
+  void sign(rpc::CallOptions& options) const;
 };
 
 }  // namespace gatehouse::mirror

@@ -1,7 +1,7 @@
 #include "proxy/mirror/census.h"
 
 #include <algorithm>
-#include <utility>
+#include <iterator>
 
 namespace gatehouse::mirror {
 
@@ -17,59 +17,49 @@ void Census::Tally::add(std::string_view key) {
   }
 }
 
-Census::Candidate Census::Tally::candidate(const std::string& directory, bool watched) const {
-  // A share of s leaves 2s - 1 of the votes.
-  return {directory, votes >= count / 2 ? leader : std::string(), count, watched};
-}
-
-size_t Census::count(const KeyRange& range, Tally Directory::*tally) {
-  const bool empty = !range.point() && !range.open() && range.end <= range.key;
-  if (empty || range.key.size() > kMaxKeyBytes) return 0;
+std::optional<Census::Evidence> Census::count(const KeyRange& range, size_t bytes, uint64_t now_ms,
+                                              int64_t revision) {
+  if (range.empty() || range.key.size() > kMaxKeyBytes) return std::nullopt;
   const std::string_view name = directory_of(range);
   const MutexLock lock(mutex_);
   auto found = directories_.find(name);
   if (found == directories_.end()) {
-    if (directories_.size() >= kMaxDirectories) return 0;
-    found = directories_.emplace(name, Directory()).first;
+    if (directories_.size() >= kMaxDirectories) return std::nullopt;
+    found = directories_.emplace(name, Tally()).first;
   }
-  (found->second.*tally).add(range.point() ? range.key : std::string_view());
-  return static_cast<size_t>((found->second.*tally).count);
+  Tally& tally = found->second;
+  if (revision > tally.revision) {
+    tally.revision = revision;
+    return std::nullopt;
+  }
+  tally.add(range.point() ? range.key : std::string_view());
+  tally.bytes += static_cast<double>(bytes);
+  if (tally.count < kMinCount || tally.bytes < kMinBytes || now_ms < tally.report_ms) {
+    return std::nullopt;
+  }
+  tally.report_ms = now_ms + kReportMs;
+  // A share of s leaves 2s - 1 of the votes.
+  const bool one_key = !tally.leader.empty() && tally.votes >= tally.count / 2;
+  return Evidence{{one_key ? tally.leader : found->first, one_key},
+                  tally.count,
+                  static_cast<size_t>(tally.bytes)};
 }
 
-std::vector<Census::Candidate> Census::candidates(double reads, double watchers) const {
-  std::vector<Candidate> found;
-  {
-    const MutexLock lock(mutex_);
-    for (const auto& [name, directory] : directories_) {
-      if (directory.reads.count >= reads) {
-        found.push_back(directory.reads.candidate(name, false));
-      } else if (directory.watchers.count >= watchers) {
-        found.push_back(directory.watchers.candidate(name, true));
-      }
-    }
-  }
-  std::sort(found.begin(), found.end(), [](const Candidate& a, const Candidate& b) {
-    return a.watched != b.watched ? b.watched : a.count > b.count;
-  });
-  return found;
-}
-
-void Census::forget(std::string_view directory) {
+void Census::forget(const KeyRange& range) {
   const MutexLock lock(mutex_);
-  const auto found = directories_.find(directory);
+  const auto found = directories_.find(directory_of(range));
   if (found != directories_.end()) directories_.erase(found);
 }
 
 void Census::fade() {
   const MutexLock lock(mutex_);
+  const bool full = directories_.size() >= kMaxDirectories;
   for (auto it = directories_.begin(); it != directories_.end();) {
-    Directory& directory = it->second;
-    for (auto [tally, left] : {std::pair(&directory.reads, kReadsLeft),
-                               std::pair(&directory.watchers, kWatchersLeft)}) {
-      tally->count *= left;
-      tally->votes *= left;
-    }
-    const bool gone = directory.reads.count < 1 && directory.watchers.count < 0.9;
+    Tally& tally = it->second;
+    tally.count /= 2;
+    tally.votes /= 2;
+    tally.bytes *= 0.977;
+    const bool gone = tally.count < 1 && (full || tally.bytes < kMinBytes / 4);
     it = gone ? directories_.erase(it) : std::next(it);
   }
 }

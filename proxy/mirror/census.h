@@ -1,24 +1,24 @@
-// Census: what members are asked for again and again: the candidates for mirrors. Counted where a
-// member had to answer, so that an answer from a mirror costs nothing here.
+// Census: the bytes that members have sent for each directory and that a mirror would have saved.
+// They are the evidence for a mirror that no client has asked for as a whole.
 //
-// Keys are counted by their directory, which is all up to the last '/': a thousand siblings that are
-// read now and then are one candidate, not a thousand. Beside each count stands the one key that
-// has most of it, if any has (the vote of Boyer and Moore): then that key alone is worth a mirror.
+// A key's directory is everything up to its last '/'. Each tally also tracks the one key that has
+// most of its requests, if there is one (Boyer and Moore's majority vote).
 //
-// Bounded: beyond kMaxDirectories no new one is counted until others have faded. What is read often
-// comes early after each fading; what is read once is gone with the next.
+// Beyond kMaxDirectories, no new one is counted until others have faded.
 //
 // Thread: any.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "common/base/mutex.h"
+#include "proxy/mirror/extent.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::mirror {
@@ -27,44 +27,39 @@ class Census {
  public:
   static constexpr size_t kMaxDirectories = 512;
   static constexpr size_t kMaxKeyBytes = 1024;  // longer ones are not counted
-  // What is left by fade(): of reads, which come and go, and of watchers, who stay.
-  static constexpr double kReadsLeft = 0.5;
-  static constexpr double kWatchersLeft = 0.98;
+  // A directory is reported once it has both, and then at most every kReportMs.
+  static constexpr double kMinCount = 8;
+  static constexpr double kMinBytes = 16 << 10;
+  static constexpr uint64_t kReportMs = 1000;
 
-  // Returns the directory's count; 0 if it is not counted.
-  size_t count_read(const KeyRange& range) { return count(range, &Directory::reads); }
-  void count_watcher(const KeyRange& range) { count(range, &Directory::watchers); }
-
-  struct Candidate {
-    std::string directory;  // a prefix; "" is the whole key space
-    std::string key;        // with three quarters of the count or more; "": none
+  struct Evidence {
+    Extent extent;  // the directory, or its key with three quarters of the count
     double count = 0;
-    bool watched = false;  // counted are watchers, not reads
+    size_t bytes = 0;
   };
-  // With at least so many reads or watchers; the most read first, then the most watched.
-  std::vector<Candidate> candidates(double reads, double watchers) const;
 
-  void forget(std::string_view directory);
+  // Counts one response. If it has the `revision` of an event, it counts only if an earlier one had
+  // that too, because a mirror needs each event once itself.
+  std::optional<Evidence> count(const KeyRange& range, size_t bytes, uint64_t now_ms,
+                                int64_t revision = 0);
+  void forget(const KeyRange& range);
+  // Halves the counts. Bytes fade thirty times more slowly.
   void fade();
 
  private:
   struct Tally {
     void add(std::string_view key);  // "": all of the directory
-    Candidate candidate(const std::string& directory, bool watched) const;
 
     double count = 0;
+    double bytes = 0;
     std::string leader;
     double votes = 0;
-  };
-  struct Directory {
-    Tally reads;
-    Tally watchers;
+    int64_t revision = 0;
+    uint64_t report_ms = 0;
   };
 
-  size_t count(const KeyRange& range, Tally Directory::*tally);
-
-  mutable Mutex mutex_;
-  std::map<std::string, Directory, std::less<>> directories_ GUARDED_BY(mutex_);
+  Mutex mutex_;
+  std::map<std::string, Tally, std::less<>> directories_ GUARDED_BY(mutex_);
 };
 
 // The longest prefix that all keys of the range have; of a single key its directory.

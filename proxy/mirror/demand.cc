@@ -16,34 +16,59 @@ bool is_extent(const KeyRange& range) {
   return range.key == (prefix.empty() ? etcd::kFromKey : prefix) && range.end == prefix_end(prefix);
 }
 
+Extent extent_of(const KeyRange& range) {
+  return {std::string(range.point() ? range.key : directory_of(range)), range.point()};
+}
+
 }  // namespace
 
-void Demand::note(Use use, const KeyRange& range, const rpc::Metadata& metadata, uint64_t now_ms) {
+void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metadata& metadata,
+                  uint64_t now_ms) {
   if (range.empty() || range.key.size() > Census::kMaxKeyBytes) return;
+  if (use == Use::kLinearizableRead && bytes <= kSmallBytes) return;
   const bool watched = use == Use::kWatch;
-  const bool exact = watched && !credentials_in(metadata).empty();
-  if (exact && !is_extent(range)) return;
-  if (watched && !(exact && range.point())) census.count_watcher(range);
-  // A busy directory needs a lender too, and a sample of its reads provides one.
-  constexpr uint64_t kReadsPerLoan = 16;
-  if (watched || census.count_read(range) % kReadsPerLoan == kReadsPerLoan - 1) {
+  if (watched) {
     loans.lend(metadata, range, now_ms);
+  } else if (std::optional<Census::Evidence> found =
+                 reads_.count(range, kCallBytes + bytes, now_ms)) {
+    loans.lend(metadata, range, now_ms);
+    propose(*std::move(found), watched, now_ms);
   }
-  if (use == Use::kLinearizableRead) return;
+  if (use == Use::kLinearizableRead || !is_extent(range)) return;
   if (!(watched ? watched_ : read_).repeats(range, now_ms, window_ms_)) return;
 
-  Extent extent{std::string(range.point() ? range.key : directory_of(range)), range.point()};
+  Extent extent = extent_of(range);
   if (!is_first_report(extent, watched)) return;
   loans.lend(metadata, range, now_ms);
+  propose({.extent = std::move(extent),
+           .watched = watched,
+           .max_bytes = use == Use::kRead ? SIZE_MAX : kSmallBytes,
+           .since_ms = now_ms});
+}
+
+void Demand::note_events(const KeyRange& range, int64_t revision, size_t bytes, uint64_t now_ms) {
+  if (!is_extent(range)) return;
+  if (std::optional<Census::Evidence> found = events_.count(range, bytes, now_ms, revision)) {
+    found->extent = extent_of(range);  // watchers gain nothing from a wider one
+    propose(*std::move(found), /*watched=*/true, now_ms);
+  }
+}
+
+// Half, so that reading each key once is no evidence.
+void Demand::propose(Census::Evidence evidence, bool watched, uint64_t now_ms) {
+  propose({std::move(evidence.extent), watched, evidence.bytes / 2, evidence.count, now_ms});
+}
+
+void Demand::propose(Candidate candidate) {
   {
     const MutexLock lock(mutex_);
-    candidates_.push_back({.extent = std::move(extent),
-                           .watched = watched,
-                           .any_size = use == Use::kRead && is_extent(range),
-                           .exact = exact,
-                           .since_ms = now_ms});
+    candidates_.push_back(std::move(candidate));
   }
   keeper.ring();
+}
+
+void Demand::spend(const Candidate& candidate, const KeyRange& range) {
+  if (candidate.busy_count > 0) (candidate.watched ? events_ : reads_).forget(range);
 }
 
 bool Demand::is_first_report(const Extent& extent, bool watched) {
@@ -65,6 +90,10 @@ std::vector<Demand::Candidate> Demand::take() {
 }
 
 void Demand::next_period() {
+  if (++periods_ % kPeriodsToFade == 0) {
+    reads_.fade();
+    events_.fade();
+  }
   const MutexLock lock(mutex_);
   reported_.clear();
 }

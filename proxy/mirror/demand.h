@@ -1,8 +1,9 @@
 // Demand: what clients read and watch at the members that a mirror could serve. The services report
 // it, and the keeper (keeper.h) takes candidates from it and reports what it cannot mirror.
 //
-// A range becomes a candidate when it is read serializably, or watched, for the second time. The
-// census adds busy directories, whose keys need not repeat. Only requests that a member has
+// A key or prefix becomes a candidate when it is read serializably, or watched, for the second time.
+// Its list is limited to kSmallBytes unless the clients have read it whole. The census adds ranges
+// with steady traffic, whose lists may take half of the bytes that it has counted. Only requests that a member has
 // accepted count, so a client without permission cannot have anything mirrored.
 //
 // Thread: any.
@@ -30,9 +31,10 @@ class Demand {
  public:
   // Between two calls of next_period(). Watchers have as many again, because they do not ask twice.
   static constexpr size_t kMaxCandidates = 256;
+  static constexpr uint64_t kPeriodsToFade = 10;
 
   enum class Use : uint8_t {
-    kLinearizableRead,  // needs a member anyway, so it counts only in the census
+    kLinearizableRead,  // needs a member anyway, so it counts only if it is large and frequent
     kPartialRead,       // with a limit, or without the values
     kRead,
     kWatch,
@@ -40,10 +42,8 @@ class Demand {
   struct Candidate {
     Extent extent;
     bool watched = false;
-    // Clients transfer all of the extent, or use it so much that its size does not matter.
-    bool any_size = false;
-    bool exact = false;     // a wider mirror is of no use; see Mirror::binds_watchers()
-    double busy_count = 0;  // from the census; 0 for a repetition
+    size_t max_bytes = SIZE_MAX;  // of its list
+    double busy_count = 0;        // from the census; 0 for a repetition
     uint64_t since_ms = 0;
   };
   struct Obstacles {
@@ -54,27 +54,36 @@ class Demand {
   // Requests that are more than `window_ms` apart are no repetition.
   explicit Demand(uint64_t window_ms) : window_ms_(window_ms) {}
 
-  // A member has accepted this request of the client with `metadata`.
-  void note(Use use, const KeyRange& range, const rpc::Metadata& metadata, uint64_t now_ms);
+  // A member has accepted this request of the client with `metadata`, and has sent `bytes`.
+  void note(Use use, const KeyRange& range, size_t bytes, const rpc::Metadata& metadata,
+            uint64_t now_ms);
+  // A member has sent `bytes` of events up to `revision` to a watcher of `range`.
+  void note_events(const KeyRange& range, int64_t revision, size_t bytes, uint64_t now_ms);
   // What keeps a mirror from being made for the range, if anything.
   std::optional<Forwarded> obstacle(const KeyRange& range) const;
 
-  Census census;
   Loans loans;
   Wakes keeper;  // rung when a mirror can be made or dropped
 
   // --- For the keeper.
-  // The new repetitions. Each extent is reported once per period.
+  // The new candidates. Each extent is reported once per period.
   std::vector<Candidate> take();
+  // A mirror is being made for the range, which uses up its evidence.
+  void spend(const Candidate& candidate, const KeyRange& range);
   void next_period();
   void set_obstacles(Obstacles obstacles);
 
  private:
   bool is_first_report(const Extent& extent, bool watched);
+  void propose(Candidate candidate);
+  void propose(Census::Evidence evidence, bool watched, uint64_t now_ms);
 
   const uint64_t window_ms_;
   RecentRanges read_;
   RecentRanges watched_;
+  Census reads_;
+  Census events_;
+  uint64_t periods_ = 0;  // the keeper's
   mutable Mutex mutex_;
   std::set<Extent> reported_ GUARDED_BY(mutex_);
   std::vector<Candidate> candidates_ GUARDED_BY(mutex_);

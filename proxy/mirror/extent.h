@@ -2,9 +2,16 @@
 #pragma once
 
 #include <compare>
+#include <cstddef>
 #include <string>
 
 namespace gatehouse::mirror {
+
+// What an automatic mirror may cost the members before it has saved them anything. It is also
+// about what a connection carries in the time of one round trip.
+inline constexpr size_t kSmallBytes = size_t{64} << 10;
+// What a call costs beside its response.
+inline constexpr size_t kCallBytes = 100;
 
 // Two extents are either nested or disjoint, which MirrorList::find() relies on.
 struct Extent {

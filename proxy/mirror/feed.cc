@@ -43,7 +43,7 @@ Feed::Feed(Mirror& mirror, FeedContext& context, size_t max_list_bytes)
                      }),
       progress_timer_(executor_, [this] { ask_progress(); }),
       check_timer_(executor_, [this] { check(); }) {
-  mirror_.set_cut_off(executor_.now_ms());
+  set(Condition());
   mirror_.set_feed(wake_);
   context_.anonymous_check.add(*this);
   context_.authenticated_check.add(*this);
@@ -51,12 +51,22 @@ Feed::Feed(Mirror& mirror, FeedContext& context, size_t max_list_bytes)
 }
 
 Feed::~Feed() {
-  if (mirror_.reloading() && phase_ != Phase::kStopped) cancel_unverified_watchers();
+  if (mirror_.condition().contents == Contents::kNone) cancel_unverified_watchers();
   if (watch_call_) metrics_.upstream_watches.sub();
   context_.anonymous_check.remove(*this);
   context_.authenticated_check.remove(*this);
   mirror_.set_feed(nullptr);
   wake_->close();
+}
+
+void Feed::set(Audience audience) {
+  const Condition now = mirror_.condition();
+  set({now.contents, audience, now.supply});
+}
+
+void Feed::set(Supply supply) {
+  const Condition now = mirror_.condition();
+  set({now.contents, now.audience, supply});
 }
 
 // ---- the list
@@ -69,12 +79,12 @@ void Feed::list() {
     if (caller) caller->refused = nullptr;
   }
   if (!caller || (mirror_.borrowed() && mirror_.watchers() > 0)) return stop();
-  phase_ = Phase::kListing;
   listing_doubts_ = mirror_.doubts();
   listed_sources_ = {};
   ask_version();
   Listing::Owner& owner = *this;
-  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner);
+  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, /*revision=*/0,
+                   max_list_bytes_);
 }
 
 void Feed::ask_version() {
@@ -104,7 +114,7 @@ void Feed::on_status(std::string_view response) {
   }
   judge_progress();
   const etcd::History history = etcd::history_of_status(response).value_or(etcd::History());
-  if (has_leader && !whole_) mirror_.set_history_id(history.id);
+  if (has_leader && !listed()) mirror_.set_history_id(history.id);
   if (!copy_) return;
   // Without a leader, an unrelated member may be the one with the wrong data.
   const etcd::History::Ancestor* left = history.find_ancestor(copy_->history_id);
@@ -120,10 +130,8 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   listed_sources_.add_member(mirror_.member_id());
   // The cluster has authentication: the copy must not be served if this listing fails.
   if (signed_in(upstream_) && copy_ && !copy_->dns_only) copy_.reset();
-  // There is a member to ask.
-  if (mirror_.from_disk()) mirror_.set_state(State::kLoading);
-  // Nobody has asked for a mirror that is made by use: it is not read to its end to find that it is
-  // too large.
+  stop_serving_from_disk();
+  // An automatic mirror is not read to its end only to find that it is too large.
   return !too_large(mirror_.by_use() ? bytes + to_come : bytes);
 }
 
@@ -136,63 +144,72 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   max_list_bytes_ = SIZE_MAX;
   const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();
   mirror_.store.reset(std::move(keys), revision, new_history);
+  // It may cost as much again before its use shows, or one large event would end it.
+  if (mirror_.changes() == 0) mirror_.count_saved(mirror_.store.tree_bytes());
   Verifier::Owner& owner = *this;
   verifier_ = std::make_unique<Verifier>(mirror_, context_, owner, mirror_.cluster_id(),
                                          listing_->connection(), listed_sources_);
+  const Caller caller = listing_->caller();
+  listing_.reset();
   mirror_.set_verified(listing_doubts_);
+  set({Contents::kProven, mirror_.condition().audience, Supply::kInterrupted});
   verifier_->verify();
   end_check();
   mirror_.set_fresh(static_cast<int64_t>(asked_ms));
   mirror_.count_changes(1);
   copy_.reset();
   pause_ms_ = 0;
-  whole_ = true;
   LOG_INFO(upstream_.logger(), "mirror is loaded", {"prefix", mirror_.prefix()},
            {"revision", revision}, {"keys", count});
-  mirror_.tell();  // the state may be what it was, and the places of watchers are gone all the same
-  watch_as(listing_->caller());
+  watch_as(caller);
   check();
   mirrors_.demand.keeper.ring();
 }
 
 void Feed::on_list_failed(const Status& why) {
-  if (is_denial(why) && mirror_.by_use()) {
+  const Status error = why;  // it belongs to the listing
+  const bool replaceable = listing_->caller().refused != nullptr;
+  listing_.reset();
+  if (is_denial(error) && mirror_.by_use()) {
     const bool borrows = mirrors_.may_borrow(mirror_.origin());
-    if (borrows && listing_->caller().refused) return list();  // with the next credentials
-    if (!borrows || !etcd::is_token_error(why.message())) mirror_.set_state(State::kDenied);
+    if (borrows && replaceable) return list();  // with the next credentials
+    if (!borrows || !etcd::is_token_error(error.message())) set(Audience::kDenied);
     return stop();
   }
-  if (is_denial(why)) {
+  if (is_denial(error)) {
     copy_.reset();
     cancel_unverified_watchers();
-    mirror_.set_state(State::kDenied);
-    mirror_.set_locked_out(true);
-    tell_denial(why);
+    set({listed() ? Contents::kProven : Contents::kNone, Audience::kDenied, Supply::kRefused});
+    tell_denial(error);
   }
-  pause(Phase::kListing, why.message());
+  pause(error.message());
 }
 
 void Feed::restore(Copy copy, uint64_t age_ms) {
-  if (whole_ || mirror_.state() == State::kDenied) return;
+  if (listed() || mirror_.state() == State::kDenied) return;
   copy_ = std::move(copy);
   if (mirror_.version() != 0) ask_version();  // a member answered before the copy was read
   copy_fresh_ms_ = static_cast<int64_t>(executor_.now_ms() - age_ms);
   if (mirror_.cluster_id() != 0) drop_copy_unless_of(mirror_.cluster_id());
-  if (phase_ == Phase::kPausing) return answer_from_disk();
+  if (!listing_) return answer_from_disk();
   silence_timer_.arm(kSilenceMs);
 }
 
 void Feed::answer_from_disk() {
-  if (!copy_ || mirror_.from_disk()) return;
+  if (!copy_ || mirror_.condition().contents == Contents::kSaved) return;
   mirror_.set_identity(copy_->cluster_id, copy_->member_id, copy_->raft_term);
   mirror_.set_version(copy_->version);
   mirror_.store.reset(copy_->tree, copy_->revision);
   mirror_.set_fresh(copy_fresh_ms_);
-  mirror_.set_state(copy_->dns_only ? State::kDnsOnly : State::kFromDisk);
+  set({Contents::kSaved, copy_->dns_only ? Audience::kAuthorized : Audience::kAnyone});
   const auto age = static_cast<int64_t>(executor_.now_ms()) - copy_fresh_ms_;
   LOG_WARN(upstream_.logger(), "no member is reachable; serving serializable reads from disk",
            {"prefix", mirror_.prefix()}, {"revision", copy_->revision},
            {"age", std::chrono::milliseconds(age)});
+}
+
+void Feed::stop_serving_from_disk() {
+  if (mirror_.condition().contents == Contents::kSaved) set(Condition());
 }
 
 void Feed::drop_copy_unless_of(uint64_t cluster_id) {
@@ -202,7 +219,7 @@ void Feed::drop_copy_unless_of(uint64_t cluster_id) {
 
 void Feed::drop_copy(std::string_view why) {
   LOG_WARN(upstream_.logger(), why, {"prefix", mirror_.prefix()});
-  if (mirror_.from_disk()) mirror_.set_state(State::kLoading);
+  stop_serving_from_disk();
   copy_.reset();
 }
 
@@ -214,45 +231,38 @@ bool Feed::too_large(size_t bytes) {
              {"prefix", mirror_.prefix()}, {"limit", room});
   }
   end_check();
+  if (mirror_.condition().supply == Supply::kList) cancel_unverified_watchers();
   end_watch();
-  if (mirror_.reloading()) cancel_unverified_watchers();
   verifier_.reset();
   listing_.reset();
   copy_.reset();
-  whole_ = false;
-  mirror_.set_state(State::kTooLarge);
+  if (mirror_.by_use()) max_list_bytes_ = std::max(max_list_bytes_, bytes);
+  set({Contents::kTooLarge, Audience::kUnknown,
+       mirror_.by_use() ? Supply::kRefused : Supply::kList});
   mirror_.store.reset(Tree(), 0);
-  pause_ms_ = kTooLargePauseMs;
-  phase_ = Phase::kPausing;
-  next_phase_ = Phase::kListing;
-  pause_timer_.arm(kTooLargePauseMs);
+  if (!mirror_.by_use()) pause_timer_.arm(kTooLargePauseMs);
   mirrors_.demand.keeper.ring();
   return true;
 }
 
-void Feed::pause(Phase then, std::string_view why) {
-  phase_ = Phase::kPausing;
-  next_phase_ = then;
-  pause_ms_ = std::clamp(pause_ms_ * 2, kFirstPauseMs, kLongestPauseMs);
+void Feed::pause(std::string_view why) {
+  const bool hurry = verifier_ && mirror_.by_use() && mirror_.watchers() > 0;
+  pause_ms_ = std::clamp(pause_ms_ * 2, kFirstPauseMs, hurry ? kWatchersPauseMs : kLongestPauseMs);
   if (!denial_told_) {
     LOG_WARN_LIMITED(upstream_.logger(), "mirror is not fed, trying again",
                      {"prefix", mirror_.prefix()}, {"error", why});
   }
   pause_timer_.arm(pause_ms_);
-  if (then == Phase::kListing) answer_from_disk();
+  if (!verifier_) answer_from_disk();
 }
 
 void Feed::go_on() {
-  if (next_phase_ == Phase::kListing) return list();
-  if (must_stop()) return stop();
-  if (verifier_->sources().history_id() == 0) return watch();
-  phase_ = Phase::kResuming;
-  verifier_->check_sources();
+  if (!verifier_) return list();
+  must_stop() ? stop() : watch();
 }
 
 // The watchers continue at the members, each with its own credentials.
 void Feed::stop() {
-  phase_ = Phase::kStopped;
   pause_timer_.cancel();
   end_check();
   end_watch();
@@ -261,13 +271,12 @@ void Feed::stop() {
   // No check will follow to close it to anonymous clients.
   guarded_ = true;
   open_or_deny();
-  if (!whole_) {
+  if (!listed()) {
     cancel_unverified_watchers();
-    mirror_.retire();
-    mirrors_.demand.keeper.ring();
+    mirror_.retire(Retired::kCredentials);
   }
-  mirror_.set_locked_out(true);
-  mirror_.set_reloading();  // releases the reads that wait
+  set(Supply::kRefused);
+  mirrors_.demand.keeper.ring();
 }
 
 // ---- the history
@@ -278,11 +287,11 @@ void Feed::on_wake() {
   ask_progress();
 }
 
+// The watch may have a backlog of events from the history that is in question.
 void Feed::on_unproven() {
   end_watch();
   pause_timer_.cancel();
-  phase_ = Phase::kComparing;
-  mirror_.set_reloading();
+  mirror_.by_use() ? watch() : set(Supply::kList);
 }
 
 void Feed::on_verified() {
@@ -291,8 +300,8 @@ void Feed::on_verified() {
     mirror_.set_history_id(id);
     mirror_.count_changes(1);  // for the disk
   }
-  if (phase_ == Phase::kResuming) return watch();
-  if (phase_ != Phase::kComparing) return;
+  if (watch_call_) return;
+  if (mirror_.condition().supply == Supply::kInterrupted) return watch();
   ask_version();
   end_check();
   watch();
@@ -300,10 +309,14 @@ void Feed::on_verified() {
 }
 
 void Feed::reload(bool replaced) {
-  on_unverifiable(replaced, reload_delay_ms(upstream_.entropy(), mirror_.store.bytes()));
+  on_unverifiable(replaced, reload_delay_ms(upstream_.entropy(), mirror_.store));
 }
 
 void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
+  if (mirror_.by_use() && !replaced) {
+    mirror_.retire(Retired::kHistory);
+    return stop();
+  }
   end_watch();
   verifier_.reset();
   if (replaced) {
@@ -314,17 +327,14 @@ void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
     metrics_.histories_lost.add();
     ++histories_lost_;
     end_check();
-    whole_ = false;
-    cleared_suspicions_ = UINT64_MAX;  // the new history may have authentication
+    mirror_.suspect();  // the new history may have authentication
     mirror_.doubt();
-    mirror_.set_state(State::kLoading);
+    set(Condition());
   } else {
     LOG_INFO(upstream_.logger(), "the mirror's watch cannot be resumed; reloading",
              {"prefix", mirror_.prefix()}, {"delay", std::chrono::milliseconds(delay_ms)});
+    set(Supply::kList);
   }
-  mirror_.set_reloading();
-  phase_ = Phase::kPausing;
-  next_phase_ = Phase::kListing;
   pause_timer_.arm(delay_ms);
 }
 
@@ -341,15 +351,13 @@ void Feed::watch() {
   const std::optional<Caller> caller = mirrors_.lister(mirror_, executor_.now_ms());
   if (caller && !must_stop()) return watch_as(*caller);
   // The verifier may be calling, and stop() would destroy it.
-  phase_ = Phase::kPausing;
-  next_phase_ = Phase::kWatching;
   pause_timer_.arm(0);
   check_timer_.arm(kCheckMs);
 }
 
 void Feed::watch_as(const Caller& caller) {
-  phase_ = Phase::kWatching;
-  watch_created_ = false;
+  pause_timer_.cancel();
+  if (mirror_.condition().supply == Supply::kList) set(Supply::kInterrupted);
   // Authentication was enabled during the pause: what the account may read is not for everybody.
   if (mirror_.state() == State::kServing && (signed_in(upstream_) || !caller.own)) {
     mirror_.suspect();
@@ -357,19 +365,34 @@ void Feed::watch_as(const Caller& caller) {
   }
   metrics_.upstream_watches.add();
   watch_caller_ = caller;
+  FeedStreams::Request request{.range = mirror_.range(),
+                               .after = mirror_.store.revision(),
+                               .max_connection = verifier_->connection(),
+                               .history_id = verifier_->sources().history_id()};
   // A configured mirror, such as that of DNS, does not wait for the backlog of another.
-  watch_call_ = context_.streams.watch(caller,
-                                       {.range = mirror_.range(),
-                                        .after = mirror_.store.revision(),
-                                        .max_connection = verifier_->connection(),
-                                        .shared = mirror_.by_use()},
-                                       *this);
+  if (mirror_.by_use()) {
+    request.max_connection = upstream_.last_connection();
+    request.shared = true;
+    request.on_backlog = [this](FeedStreams::Backlog backlog) { on_backlog(backlog); };
+  }
+  watch_call_ = context_.streams.watch(caller, request, *this);
+}
+
+void Feed::on_backlog(FeedStreams::Backlog backlog) {
+  // Borrowed credentials may not allow another watch.
+  if (backlog == FeedStreams::Backlog::kOfAnother && !mirror_.borrowed()) {
+    end_watch();
+    return watch();
+  }
+  if (!mirror_.condition().watched()) return;
+  set(backlog == FeedStreams::Backlog::kNone ? Supply::kWatch : Supply::kBacklog);
 }
 
 // A watch outlives "auth enable". After a partition, its backlog can arrive before the check that
 // would close the mirror to anonymous clients.
 bool Feed::must_hold(std::string_view response) const {
-  return watch_created_ && mirror_.state() == State::kServing &&
+  const Condition now = mirror_.condition();
+  return now.watched() && now.audience == Audience::kAnyone &&
          executor_.now_ms() > cleared_ms_ + 2 * kCheckMs &&
          etcd::header_revision(response) > cleared_revision_;
 }
@@ -387,15 +410,33 @@ void Feed::on_part(std::string_view bytes, size_t remaining) {
       if (check_timer_.armed()) check_timer_.arm(0);
       return;
     }
-    applier_.emplace(mirror_.store, bytes.size() + remaining);
+    // A client that gets an event from here may read its key from another mirror.
+    EventApplier::OnEvent on_event;
+    if (mirror_.watchers() > 0) {
+      on_event = [this, list = mirrors_.list()](std::string_view key, int64_t revision) {
+        list->note_event(key, revision, executor_.now_ms(), &mirror_);
+      };
+    }
+    applier_.emplace(mirror_.store, bytes.size() + remaining, std::move(on_event));
   }
   if (!applier_->feed(bytes)) return reload(/*replaced=*/false);
+  if (applier_->has_events()) count_received(bytes.size());
   if (remaining == 0) {
     const FeedResponse response = applier_->response();
     applier_.reset();
     take_response(response);
   }
   if (watch_call_) watch_call_->want_message();
+}
+
+// Costs and backlogs are otherwise found once a second, which is too late for a bulk write.
+void Feed::count_received(size_t bytes) {
+  const uint64_t before = mirror_.received_bytes();
+  mirror_.count_received(bytes);
+  if (mirror_.by_use() && (before + bytes) / kSmallBytes != before / kSmallBytes) {
+    mirrors_.demand.keeper.ring();
+    ask_progress(/*for_backlog=*/true);
+  }
 }
 
 void Feed::end_watch() {
@@ -405,18 +446,22 @@ void Feed::end_watch() {
   applier_.reset();
   mirror_.store.discard();
   progress_timer_.cancel();
-  if (mirror_.cut_off_since_ms() == 0) mirror_.set_cut_off(executor_.now_ms());
+  clock_.stop();
+  if (mirror_.condition().watched()) set(Supply::kInterrupted);
 }
 
 void Feed::on_finish(const rpc::CallResult& result) {
+  const Status error = result.status;  // it may belong to the watch
+  const bool created = mirror_.condition().watched();
   // A response beyond gRPC's size limit would fail again.
-  if (watch_created_ && result.status.code() == StatusCode::kResourceExhausted) {
-    return reload(/*replaced=*/false);
-  }
+  if (created && error.code() == StatusCode::kResourceExhausted) return reload(/*replaced=*/false);
   end_watch();
-  if (watch_created_) pause_ms_ = 0;
-  metrics_.resumes.add();
-  pause(Phase::kWatching, result.status.message());
+  if (created) {
+    pause_ms_ = 0;
+    metrics_.resumes.add();
+  }
+  if (error.code() == StatusCode::kFailedPrecondition) verifier_->check_sources();
+  pause(error.message());
 }
 
 void Feed::take_response(const FeedResponse& response) {
@@ -428,18 +473,17 @@ void Feed::take_response(const FeedResponse& response) {
   learn(header);
   if (response.canceled) return on_canceled(response.reason);
   if (response.created) {
-    watch_created_ = true;
     watch_member_ = header.member_id;
+    set(Supply::kWatch);
     judge_progress();
-    mirror_.set_cut_off(0);
-    if (mirror_.wanted() > mirror_.store.revision()) ask_progress();
+    ask_progress();
     if (response.events == 0) return;
   }
-  if (response.events == 0 && response.watch_id >= 0) mirror_.tick();
+  if (response.events == 0 && response.watch_id >= 0 && !clock_.running()) mirror_.tick();
   const int64_t before = mirror_.store.revision();
   publish(response);
   // Readers that wait for a later revision need not wait for the timer too.
-  if (response.watch_id == -1 && mirror_.store.revision() > before) {
+  if (response.watch_id == -1 && mirror_.store.revision() > before && progress_wanted_) {
     progress_timer_.cancel();
     ask_progress();
   }
@@ -458,7 +502,7 @@ void Feed::on_canceled(const std::string& reason) {
     watch_caller_.note_refusal();
   }
   check_timer_.arm(0);
-  pause(Phase::kWatching, reason.empty() ? "the watch was cancelled" : reason);
+  pause(reason.empty() ? "the watch was cancelled" : reason);
 }
 
 void Feed::publish(const FeedResponse& response) {
@@ -477,16 +521,21 @@ void Feed::publish(const FeedResponse& response) {
 // During an upgrade, ask_version() may have reached a newer member. Those that refuse their status
 // to the proxy are all recent enough.
 bool Feed::judge_progress() {
-  if (!watch_call_ || !watch_created_) return false;
+  if (!mirror_.condition().watched()) return false;
   if (const std::optional<upstream::MemberStatus> status = upstream_.status_of(watch_member_)) {
     mirror_.set_version(version_number(status->version));
   }
   return mirror_.progress_trusted();
 }
 
-void Feed::ask_progress() {
-  if (progress_timer_.armed() || mirror_.wanted() <= mirror_.store.revision()) return;
-  if (!judge_progress()) return;
+void Feed::ask_progress(bool for_backlog) {
+  const bool wanted = mirror_.wanted() > mirror_.store.revision();
+  // Only a progress report shows whether there is a backlog.
+  const bool useful = for_backlog || mirror_.condition().supply == Supply::kBacklog ||
+                      mirror_.expects_probe(executor_.now_ms());
+  const bool due = !progress_timer_.armed() || (wanted && !progress_wanted_);
+  if (!(wanted || useful) || !due || !judge_progress()) return;
+  progress_wanted_ = wanted;
   watch_call_->request_progress();
   progress_timer_.arm(kProgressMs);
 }

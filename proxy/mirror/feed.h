@@ -1,12 +1,15 @@
-// Feed: keeps one mirror true. A list of the range, page by page at one revision, then a watch from
-// the revision after it.
+// Feed: keeps one mirror current. It lists the range, page by page at one revision, and then watches
+// it from there. The mirror's Supply (condition.h) says where it stands:
 //
-//   kListing ── whole list ──> kWatching ── stream ends ──> kPausing ── a moment ──> kWatching
-//      ^                          │                             (from the revision it had got to)
-//      └──────────────────────────┴─ compacted, or the history has changed: list anew
+//   kList ── listed ──> kInterrupted ── watch created ──> kWatch <──> kBacklog
+//     ^                   │      ^                          │
+//     │                   │      └────── stream ends ───────┤
+//     └───────────────────┴── compacted, or another history ┘
 //
-// The watch only uses connections that are known to lead to the mirror's history (verifier.h). A
-// mirror whose history is lost stops serving, and its watchers are cancelled with the new list.
+// A configured mirror's watch only uses connections that are known to lead to its history, and
+// waits for a comparison (verifier.h). That of an automatic mirror resumes at once, like a client's
+// own, unless the member reports another history. A mirror that turns out to be wrong stops
+// serving, and its watchers are canceled with the new list.
 //
 // While it lists anew or pauses the mirror keeps what it had, and serves it. What a proxy before
 // this one has left on disk is served, too, as long as there is no whole list and no member
@@ -19,7 +22,7 @@
 // mirror that only public DNS reads needs none of this promptly, and asks every kRestingCheckMs.
 //
 // An automatic mirror that the proxy may not read borrows a client's credentials (loans.h). If it
-// needs a new list or watch while there is no loan, the feed stops for good (kStopped). So it does
+// needs a new list or watch while there is no loan, the feed stops for good (kRefused). So it does
 // if it has watchers then: a member has to authorize each of them again, as it would without it.
 //
 // Thread: the upstream's loop. Destroy before the upstream.
@@ -40,6 +43,7 @@
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
+#include "proxy/mirror/progress_clock.h"
 #include "proxy/mirror/revision_check.h"
 #include "proxy/mirror/verifier.h"
 #include "proxy/upstream/upstream.h"
@@ -53,6 +57,7 @@ class Feed final : private rpc::ClientHandler,
  public:
   static constexpr uint64_t kFirstPauseMs = 50;
   static constexpr uint64_t kLongestPauseMs = 2000;
+  static constexpr uint64_t kWatchersPauseMs = 100;  // of an automatic mirror with watchers
   static constexpr uint64_t kCheckMs = 1000;
   static constexpr uint64_t kRestingCheckMs = 10'000;
   static constexpr uint32_t kNamelessEvery = 10;  // checks, whether authentication is off again
@@ -73,14 +78,19 @@ class Feed final : private rpc::ClientHandler,
   bool drop_if_too_large() { return too_large(mirror_.store.bytes()); }
   // How often the mirror was found to be wrong; so is any copy that was made before.
   uint64_t histories_lost() const { return histories_lost_; }
+  // A later attempt has to allow more than this for its first list.
+  size_t max_list_bytes() const { return max_list_bytes_; }
 
  private:
-  enum class Phase : uint8_t { kListing, kWatching, kPausing, kResuming, kComparing, kStopped };
-
   struct Part {
     std::string bytes;
     size_t remaining;
   };
+
+  void set(Condition next) { mirror_.set_condition(next, executor_.now_ms()); }
+  void set(Audience audience);
+  void set(Supply supply);
+  bool listed() const { return mirror_.condition().listed(); }
 
   void list();
   // Listing::Owner
@@ -98,12 +108,13 @@ class Feed final : private rpc::ClientHandler,
   void on_wake();
   void watch();
   void watch_as(const Caller& caller);
+  void on_backlog(FeedStreams::Backlog backlog);
   void on_canceled(const std::string& reason);
   bool must_stop() const;
   void stop();
   void end_watch();
   void end_check();
-  void pause(Phase then, std::string_view why);
+  void pause(std::string_view why);
   void go_on();
 
   // rpc::ClientHandler, of the watch
@@ -113,6 +124,7 @@ class Feed final : private rpc::ClientHandler,
   void on_finish(const rpc::CallResult& result) override;
   bool must_hold(std::string_view response) const;
   void release_held();
+  void count_received(size_t bytes);
   void take_response(const FeedResponse& response);
   void publish(const FeedResponse& response);
 
@@ -136,9 +148,10 @@ class Feed final : private rpc::ClientHandler,
   void on_check_failed(bool named, const Status& why);
   // Whether the member that feeds the watch reports progress reliably. Updates the version.
   bool judge_progress();
-  void ask_progress();
+  void ask_progress(bool for_backlog = false);
   // `bytes` is what there is, or is to be.
   bool too_large(size_t bytes);
+  void stop_serving_from_disk();
   void answer_from_disk();
   void drop_copy_unless_of(uint64_t cluster_id);
   void drop_copy(std::string_view why);
@@ -154,16 +167,13 @@ class Feed final : private rpc::ClientHandler,
   const Metrics& metrics_;
   const std::shared_ptr<Wake> wake_;
 
-  Phase phase_ = Phase::kListing;
-  Phase next_phase_ = Phase::kListing;
   uint64_t pause_ms_ = 0;
   env::Timer pause_timer_;
 
   size_t max_list_bytes_;
-  std::optional<Listing> listing_;
+  std::optional<Listing> listing_;  // in progress
   Sources listed_sources_;
-  uint64_t listing_doubts_ = 0;  // Mirror::doubts() when the listing began
-  bool whole_ = false;  // the store has a whole list, of this cluster
+  uint64_t listing_doubts_ = 0;         // Mirror::doubts() when the listing began
   std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due
   uint64_t histories_lost_ = 0;
 
@@ -175,11 +185,12 @@ class Feed final : private rpc::ClientHandler,
   // The watch.
   std::unique_ptr<FeedWatch> watch_call_;
   Caller watch_caller_;
-  bool watch_created_ = false;
   uint64_t watch_member_ = 0;            // who has created it
   std::optional<EventApplier> applier_;  // of an incomplete response
   std::optional<Part> held_;             // the start of a response that waits for the next check
   env::Timer progress_timer_;
+  bool progress_wanted_ = false;  // a reader was waiting for the last request
+  ProgressClock clock_{mirror_, context_.streams};
 
   // The check.
   std::unique_ptr<rpc::ClientCall> version_call_;
@@ -190,7 +201,6 @@ class Feed final : private rpc::ClientHandler,
   Position asked_position_;
   uint64_t asked_suspicions_ = 0;
   // Of the last question without a name that was answered, when it was asked.
-  uint64_t cleared_suspicions_ = UINT64_MAX;
   uint64_t cleared_ms_ = 0;
   int64_t cleared_revision_ = 0;  // in its answer
   bool guarded_ = false;          // the checks need credentials

@@ -21,7 +21,7 @@ RevisionCheck* Feed::shared_check() const {
 }
 
 bool Feed::must_stop() const {
-  if (!mirror_.borrowed() || watch_call_ || phase_ == Phase::kListing) return false;
+  if (!mirror_.borrowed() || watch_call_ || listing_) return false;
   return mirror_.watchers() > 0 || !mirrors_.lister(mirror_, executor_.now_ms());
 }
 
@@ -55,7 +55,7 @@ bool Feed::can_skip_check() {
   }
   // Without authentication, only the check would show that it has been enabled.
   const bool steady =
-      mirror_.state() == State::kGuarded && mirror_.verified() && mirror_.cut_off_since_ms() == 0;
+      mirror_.condition() == Condition{Contents::kProven, Audience::kAuthorized, Supply::kWatch};
   return steady && now >= in_use_until_ms_ &&
          static_cast<int64_t>(now) - mirror_.fresh_ms() < static_cast<int64_t>(kRestingCheckMs);
 }
@@ -69,7 +69,8 @@ void Feed::check_without_credentials() {
 }
 
 void Feed::on_asking(const RevisionCheck& check) {
-  if (!whole_ || question_ || phase_ == Phase::kStopped || &check != shared_check()) return;
+  const bool stopped = mirror_.by_use() && mirror_.unusable();
+  if (!listed() || question_ || stopped || &check != shared_check()) return;
   awaited_check_ = &check;
   check_timer_.cancel();
   note_question();
@@ -103,22 +104,20 @@ void Feed::ask_revision(bool named) {
       });
 }
 
-int64_t Feed::oldest_shown() const {
-  return whole_ ? std::max(mirror_.store.oldest(), mirror_.store.compacted()) : 0;
-}
+int64_t Feed::oldest_shown() const { return listed() ? mirror_.store.horizon() : 0; }
 
 void Feed::on_check_failed(bool named, const Status& why) {
   const bool denied = is_denial(why);
   const bool has_account = upstream_.options().account != nullptr;
   const bool ask_with_account = denied && !named && has_account && !mirror_.by_use();
-  if (denied) cleared_suspicions_ = UINT64_MAX;
+  if (denied) mirror_.suspect();
   if (denied && mirror_.by_use()) {
     guarded_ = true;
     if (!has_account) mirror_.own_caller().note_refusal();
   } else if (denied && !ask_with_account) {
     guarded_ = false;
     tell_denial(why);
-    mirror_.set_locked_out(!watch_call_ || !watch_created_);
+    if (!mirror_.condition().watched()) set(Supply::kRefused);
   }
   open_or_deny();
   if (ask_with_account) return ask_revision(true);
@@ -139,9 +138,13 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
   mirror_.settle_revisions(revision);
   guarded_ = named || mirror_.borrowed();
   denial_told_ = false;
-  mirror_.set_locked_out(false);
+  mirror_.set_round_trip(executor_.now_ms() - asked_ms_);
+  if (mirror_.condition().supply == Supply::kRefused) {
+    set(verifier_ ? Supply::kInterrupted : Supply::kList);
+  }
+  clock_.update();
   if (!named) {
-    cleared_suspicions_ = asked_suspicions_;
+    mirror_.clear_suspicions(asked_suspicions_);
     cleared_ms_ = asked_ms_;
     cleared_revision_ = revision;
   }
@@ -156,14 +159,10 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
 }
 
 void Feed::open_or_deny() {
-  // One that nobody has asked for is to be as good as a member: it has to get to any revision.
-  if (!whole_ || (mirror_.by_use() && !mirror_.can_reach())) return;
-  const bool cleared = !mirror_.borrowed() && cleared_suspicions_ == mirror_.suspicions();
-  const State state = cleared ? State::kServing : guarded_ ? State::kGuarded : State::kDenied;
-  if (mirror_.state() == state) return;
-  mirror_.set_state(state);
-  // Suspected meanwhile, on another loop: what was just set must not outlive that.
-  if (cleared && cleared_suspicions_ != mirror_.suspicions()) mirror_.set_state(State::kDenied);
+  // An automatic mirror has to be as good as a member, so it must be able to reach any revision.
+  if (!listed() || (mirror_.by_use() && !mirror_.can_reach())) return;
+  if (!mirror_.borrowed() && !mirror_.suspected()) return set(Audience::kAnyone);
+  set(guarded_ ? Audience::kAuthorized : Audience::kDenied);
 }
 
 void Feed::tell_denial(const Status& why) {

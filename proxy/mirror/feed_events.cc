@@ -11,6 +11,7 @@ bool EventApplier::apply(const etcd::EventView& event) {
   if (event.revision <= store_.revision() || event.revision < last_applied_) return true;
   ++applied_;
   last_applied_ = event.revision;
+  if (on_event_) on_event_(entry->key(), event.revision);
   if (event.deleted) {
     store_.erase(event.revision, std::move(entry));
   } else {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,8 +12,11 @@
 #include "common/env/executor.h"
 #include "etcd/client/requests.h"
 #include "etcd/fields.h"
+#include "etcd/history.h"
+#include "etcd/history_metadata.h"
 #include "etcd/watch_frames.h"
 #include "etcd/watch_messages.h"
+#include "proxy/mirror/extent.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
@@ -25,24 +29,33 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
         max_connection_(max_connection),
         progress_timer_(upstream.executor(), [this] { send_progress_request(); }) {
     rpc::CallOptions options;
-    // A member without a leader then ends the stream, and the feeds find another.
-    options.metadata.emplace_back("hasleader", "true");
+    options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
+    // A member without a leader then ends the stream, and the feeds find another. They could not
+    // with borrowed credentials, which may have expired.
+    if (caller_.own) options.metadata.emplace_back("hasleader", "true");
     call_ =
         caller_.open_watch(upstream, {.max_connection = max_connection}, std::move(options), *this);
   }
 
   bool admits(const Caller& caller, uint64_t max_connection) const {
-    return call_ && !refused_ && unanswered_ <= kMaxUnanswered &&
+    return call_ && !closed_ && unanswered_ <= kMaxUnanswered &&
            max_connection == max_connection_ && caller.own == caller_.own &&
            caller.credentials == caller_.credentials;
   }
 
-  int64_t add(const etcd::KeyRange& range, int64_t from, rpc::ClientHandler& handler) {
+  int64_t add(const FeedStreams::Request& request, rpc::ClientHandler& handler) {
     const int64_t id = next_id_++;
-    watches_.emplace(id, Watch{.handler = &handler, .earlier_requests = unanswered_});
+    watches_.emplace(id, Watch{.handler = &handler,
+                               .on_backlog = request.on_backlog,
+                               .history_id = request.history_id,
+                               .earlier_requests = unanswered_});
     creations_.push_back(id);
-    call_->send(client::encode_watch(
-        range, {.start_revision = from, .progress_notify = true, .watch_id = id}));
+    // Members report no progress on a stream while one of its watchers waits for a future revision.
+    const int64_t from = request.shared ? request.after : request.after + 1;
+    call_->send(client::encode_watch(request.range, {.start_revision = from,
+                                                     .progress_notify = true,
+                                                     .watch_id = id,
+                                                     .no_events = request.no_events}));
     return id;
   }
 
@@ -62,26 +75,56 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
  private:
+  using Backlog = FeedStreams::Backlog;
+
   // Bounds the notifications that a new watch has to skip.
   static constexpr size_t kMaxUnanswered = 50;
 
   struct Watch {
     rpc::ClientHandler* handler;
+    std::function<void(Backlog)> on_backlog;
+    uint64_t history_id;
     // The responses to requests that preceded the watch can follow its creation without covering
     // it. Their revisions do not exceed that of the creation.
     size_t earlier_requests;
+    size_t bytes_ahead = 0;        // its share of ahead_of_progress_
     int64_t created_revision = 0;  // 0: not created yet
   };
 
   void send_progress_request() {
     if (!call_ || !call_->can_send()) return;
     ++unanswered_;
+    if (!ahead_of_progress_) ahead_of_progress_ = 0;
     call_->send(etcd::encode_progress());
+  }
+
+  void count_ahead_of_progress(size_t bytes) {
+    if (!ahead_of_progress_ || *ahead_of_progress_ > kSmallBytes) return;
+    *ahead_of_progress_ += bytes;
+    const auto recipient =
+        recipients_.empty() ? watches_.end() : watches_.find(recipients_.front());
+    if (recipient != watches_.end()) recipient->second.bytes_ahead += bytes;
+    if (*ahead_of_progress_ <= kSmallBytes) return;
+    const auto is_heavy = [this](const auto& entry) {
+      return 2 * entry.second.bytes_ahead > *ahead_of_progress_;
+    };
+    const bool one_heavy = std::ranges::any_of(watches_, is_heavy);
+    closed_ = closed_ || one_heavy;
+    for (auto it = watches_.begin(); it != watches_.end();) {
+      const auto& entry = *it++;
+      // A copy, because the call may remove the watch.
+      if (const auto on_backlog = entry.second.on_backlog) {
+        on_backlog(one_heavy && !is_heavy(entry) ? Backlog::kOfAnother : Backlog::kSome);
+      }
+    }
   }
 
   void route_progress(int64_t revision) {
     if (unanswered_ > 0) --unanswered_;
+    const bool backlog = std::exchange(ahead_of_progress_, std::nullopt) > kSmallBytes;
     for (auto& [id, watch] : watches_) {
+      watch.bytes_ahead = 0;
+      if (backlog && watch.on_backlog) watch.on_backlog(Backlog::kNone);
       const bool created = watch.created_revision != 0;
       if (created && revision > watch.created_revision) watch.earlier_requests = 0;
       if (watch.earlier_requests > 0) {
@@ -104,12 +147,18 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     }
     const int64_t id = *creation;
     creations_.erase(creation);
-    refused_ = refused_ || head.canceled;
+    closed_ = closed_ || head.canceled;
     const auto found = watches_.find(id);
     if (found == watches_.end()) return;
     if (head.canceled && id > 0) {
       // The stream's token may be older than the caller's, so the caller is not to blame yet.
       return found->second.handler->on_finish({unavailable(std::string(head.cancel_reason)), {}});
+    }
+    if (const uint64_t own = found->second.history_id;
+        own != 0 && history_id_.value_or(own) != own) {
+      closed_ = true;
+      return found->second.handler->on_finish(
+          {{StatusCode::kFailedPrecondition, "the member has another history"}, {}});
     }
     found->second.created_revision = head.revision;
     recipients_.push_back(id);
@@ -123,11 +172,17 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
   // rpc::ClientHandler
+  void on_initial_metadata(const rpc::Metadata& metadata) override {
+    if (const auto history = rpc::find(metadata, etcd::kHistoryKey)) {
+      history_id_ = etcd::decode_history(*history).value_or(etcd::History()).id;
+    }
+  }
   void on_message(std::string_view response) override { on_part(response, 0); }
   bool accepts_parts() const override { return true; }
   void on_part(std::string_view bytes, size_t remaining) override {
     const std::shared_ptr<FeedStream> alive = shared_from_this();
     if (!std::exchange(in_message_, remaining > 0)) route(etcd::parse_watch_response(bytes));
+    count_ahead_of_progress(bytes.size());
     readers_.insert(etcd::kNoWatchId);  // stands for this loop
     for (const int64_t id : recipients_) {
       const auto found = watches_.find(id);
@@ -151,8 +206,10 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   std::map<int64_t, Watch> watches_;
   int64_t next_id_ = 0;            // 0 lets the member choose, and its first choice is 0
   std::deque<int64_t> creations_;  // not answered yet
-  bool refused_ = false;
+  bool closed_ = false;            // to new watches
   size_t unanswered_ = 0;  // progress requests, including those that the member has ignored
+  std::optional<size_t> ahead_of_progress_;  // bytes received while an answer is awaited
+  std::optional<uint64_t> history_id_;       // none from etcd; 0 until the member knows its own
 
   bool in_message_ = false;
   std::vector<int64_t> recipients_;  // of the current message
@@ -182,9 +239,7 @@ std::shared_ptr<FeedStream> FeedStreams::stream_for(const Caller& caller, const 
 std::unique_ptr<FeedWatch> FeedStreams::watch(const Caller& caller, const Request& request,
                                               rpc::ClientHandler& handler) {
   std::shared_ptr<FeedStream> stream = stream_for(caller, request);
-  // Members report no progress on a stream while one of its watchers waits for a future revision.
-  const int64_t from = request.shared ? request.after : request.after + 1;
-  const int64_t id = stream->add(request.range, from, handler);
+  const int64_t id = stream->add(request, handler);
   return std::make_unique<FeedWatch>(std::move(stream), id);
 }
 

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -40,11 +41,20 @@ class FeedWatch {
 
 class FeedStreams {
  public:
+  // kOfAnother: one other watch has most of the bytes. The stream is then left to that one.
+  enum class Backlog : uint8_t { kNone, kSome, kOfAnother };
+
   struct Request {
     etcd::KeyRange range;
     int64_t after = 0;            // a shared watch also repeats the events of this revision
     uint64_t max_connection = 0;  // see upstream::CallKind
+    // Unless this is 0, the watch ends with FailedPrecondition if its member reports another one.
+    uint64_t history_id = 0;
     bool shared = false;
+    bool no_events = false;  // only for its periodic progress notifications
+    // Called when more than kSmallBytes have arrived since a progress request, and with its answer.
+    // It may destroy the watch.
+    std::function<void(Backlog backlog)> on_backlog;
   };
 
   explicit FeedStreams(upstream::Upstream& upstream) : upstream_(upstream) {}

@@ -11,12 +11,9 @@ namespace {
 
 constexpr size_t kMaxResting = 1024;
 constexpr double kSmoothing = 0.2;
-// An event costs a member as much as a read, and down to a tenth when events are batched.
-constexpr double kMaxChangesPerRead = 10;
-// A mirror is hot after this many unused changes. Only so many count per second, so that a burst
-// such as a deployment does not drop it.
-constexpr double kHotChanges = 300;
-constexpr double kCountedChanges = 30;
+// Savings beyond this and the mirror's own size lapse, so that it notices when its use changes.
+constexpr size_t kMaxCreditBytes = size_t{4} << 20;
+constexpr auto kMaxDebtBytes = static_cast<int64_t>(kSmallBytes);
 
 constexpr std::string_view kIdle = "idle";
 constexpr std::string_view kLarge = "large";
@@ -26,10 +23,7 @@ constexpr std::string_view kNoRoom = "room";
 constexpr std::string_view kWithin = "within";
 constexpr std::string_view kOld = "old";
 constexpr std::string_view kCredentials = "credentials";
-
-size_t list_limit(const Demand::Candidate& candidate) {
-  return candidate.any_size ? SIZE_MAX : Keeper::kSmallBytes;
-}
+constexpr std::string_view kHistory = "history";
 
 Origin origin_of(const Demand::Candidate& candidate) {
   return candidate.watched ? Origin::kWatchers : Origin::kReads;
@@ -47,7 +41,8 @@ std::string_view failure_of(const Mirror& mirror) {
   if (mirror.state() == State::kTooLarge) return kLarge;
   if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
   if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
-  return mirror.retired() ? kCredentials : std::string_view();
+  if (mirror.retired() == Retired::kNo) return {};
+  return mirror.retired() == Retired::kHistory ? kHistory : kCredentials;
 }
 
 }  // namespace
@@ -83,10 +78,13 @@ Keeper::Kept& Keeper::keep(std::shared_ptr<Mirror> mirror, size_t max_list_bytes
   Kept kept;
   kept.feed = std::make_unique<Feed>(*mirror, context_, max_list_bytes);
   kept.mirror = std::move(mirror);
-  kept.max_list_bytes = max_list_bytes;
   kept.used_ms = executor_.now_ms();
   kept_.push_back(std::move(kept));
   return kept_.back();
+}
+
+int64_t Keeper::Kept::balance() const {
+  return static_cast<int64_t>(mirror->saved_bytes() - mirror->received_bytes()) - written_off;
 }
 
 void Keeper::look() {
@@ -94,7 +92,6 @@ void Keeper::look() {
   for (Kept& kept : kept_) observe(kept);
   make_room_for_dns();
   if (!mirrors_.options().by_use) return;
-  if (++looks_ % kLooksToFade == 0) mirrors_.demand.census.fade();
   mirrors_.demand.next_period();
   mirrors_.demand.loans.expire(executor_.now_ms());
   std::erase_if(resting_, [&](const Resting& one) { return one.until_ms <= executor_.now_ms(); });
@@ -102,14 +99,18 @@ void Keeper::look() {
     const std::string_view reason = reason_to_drop(kept_[i]);
     if (!reason.empty()) drop(i, reason);
   }
-  take_busy_directories();
+  for (Kept& kept : kept_) kept.in_debt = kept.balance() < -kMaxDebtBytes;
   review();
   report_obstacles();
 }
 
 void Keeper::review() {
   for (size_t i = kept_.size(); i-- > 0;) {
-    const std::string_view reason = failure_of(*kept_[i].mirror);
+    const Mirror& mirror = *kept_[i].mirror;
+    const bool hot = mirror.origin() == Origin::kReads && mirror.watchers() == 0 &&
+                     kept_[i].balance() < -kMaxDebtBytes;
+    const std::string_view failure = failure_of(mirror);
+    const std::string_view reason = failure.empty() && hot ? kHot : failure;
     if (!reason.empty()) drop(i, reason);
   }
   make_room();
@@ -128,15 +129,8 @@ void Keeper::observe(Kept& kept) {
   kept.reads += (static_cast<double>(more_reads) - kept.reads) * kSmoothing;
   kept.changes += (static_cast<double>(more_changes) - kept.changes) * kSmoothing;
   if (more_reads > 0 || kept.mirror->watchers() > 0) kept.used_ms = executor_.now_ms();
-
-  const uint64_t deliveries = kept.mirror->deliveries();
-  const auto delivered =
-      static_cast<double>(deliveries - std::exchange(kept.seen_deliveries, deliveries));
-  const double saved =
-      static_cast<double>(more_reads) * std::clamp(kept.reads, 1.0, kMaxChangesPerRead);
-  const double unused = static_cast<double>(more_changes) - delivered - saved;
-  kept.unused_changes =
-      std::clamp(kept.unused_changes + std::min(unused, kCountedChanges), 0.0, kHotChanges);
+  const auto credit = static_cast<int64_t>(kMaxCreditBytes + kept.mirror->store.tree_bytes());
+  kept.written_off += std::max<int64_t>(kept.balance() - credit, 0);
 }
 
 std::string_view Keeper::reason_to_drop(const Kept& kept) const {
@@ -144,11 +138,13 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   if (!mirror.by_use()) return {};
   if (executor_.now_ms() - kept.used_ms >= mirrors_.options().idle_ms) return kIdle;
   if (has_bound_watchers(mirror)) return {};
-  if (kept.unused_changes >= kHotChanges) return kHot;
+  // Watchers save their bytes a moment after the mirror has received them.
+  if (kept.in_debt && kept.balance() < -kMaxDebtBytes) return kHot;
   // Merging would send its watchers through a member.
   if (mirror.watchers() > 0) return {};
   for (const Kept& other : kept_) {
-    if (&other == &kept || !other.mirror->serving(/*named=*/true) || other.mirror->locked_out())
+    if (&other == &kept || !other.mirror->serving(/*named=*/true) ||
+        other.mirror->condition().stalled())
       continue;
     if (mirror.origin() == Origin::kWatchers && other.mirror->binds_watchers()) continue;
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
@@ -191,68 +187,36 @@ void Keeper::make_room() {
   }
 }
 
-void Keeper::take_busy_directories() {
-  Census& census = mirrors_.demand.census;
-  bool has_read_one = false;
-  for (const Census::Candidate& busy : census.candidates(kReads, kWatchers)) {
-    const bool one_key = !busy.key.empty();
-    const Demand::Candidate candidate{.extent = {one_key ? busy.key : busy.directory, one_key},
-                                      .watched = busy.watched,
-                                      .any_size = true,
-                                      .busy_count = busy.count,
-                                      .since_ms = executor_.now_ms()};
-    if (mirror_of(candidate) == nullptr) {
-      if (!choose(candidate)) continue;
-      // One per look, or a scan of many directories would be followed by a list of each.
-      if (!busy.watched && std::exchange(has_read_one, true)) continue;
-    }
-    census.forget(busy.directory);
-    candidates_.push_back(candidate);
-  }
-}
-
 bool Keeper::settle(const Demand::Candidate& candidate) {
   if (executor_.now_ms() >= candidate.since_ms + Loans::kTermMs) return true;
   if (const Mirror* const existing = mirror_of(candidate)) return !is_loading(*existing);
-  const std::optional<Demand::Candidate> chosen = choose(candidate);
-  if (!chosen) return true;
-  const Origin origin = origin_of(*chosen);
-  auto mirror = std::make_shared<Mirror>(chosen->extent, origin);
-  if (!can_load(*mirror, list_limit(*chosen))) return false;
+  if (executor_.now_ms() < old_until_ms_ || rests(candidate) || !has_place(candidate)) return true;
+  const Origin origin = origin_of(candidate);
+  auto mirror = std::make_shared<Mirror>(candidate.extent, origin);
+  if (!can_load(*mirror, candidate.max_bytes)) return false;
   mirror->store.set_max_bytes(mirrors_.room_for(*mirror));  // its window does not make it too large
-  std::erase_if(resting_, [&](const Resting& one) { return one.extent == chosen->extent; });
+  std::erase_if(resting_, [&](const Resting& one) { return one.extent == candidate.extent; });
+  mirrors_.demand.spend(candidate, mirror->range());
   mirrors_.add(mirror);
-  Kept& kept = keep(std::move(mirror), list_limit(*chosen));
-  kept.busy = chosen->busy_count > 0;
-  kept.reads = chosen->busy_count / kLooksToFade;  // as expected
+  Kept& kept = keep(std::move(mirror), candidate.max_bytes);
+  kept.busy = candidate.busy_count > 0;
+  kept.reads = candidate.busy_count / Demand::kPeriodsToFade;  // as expected
   metrics_.made.with({origin_name(origin)}).add();
   LOG_INFO(upstream_.logger(), "started mirroring a frequently read range",
-           {"prefix", chosen->extent.prefix}, {"one-key", chosen->extent.one_key},
+           {"prefix", candidate.extent.prefix}, {"one-key", candidate.extent.one_key},
            {"for", origin_name(origin)});
-  // If its directory turns out too large or denied, the key gets a mirror of its own.
-  return chosen->extent == candidate.extent;
+  return true;
 }
 
-std::optional<Demand::Candidate> Keeper::choose(const Demand::Candidate& candidate) const {
-  if (executor_.now_ms() < old_until_ms_) return std::nullopt;
-  const bool busy = candidate.busy_count > 0;
-  size_t siblings = 0;
-  if (candidate.extent.one_key) {
-    Demand::Candidate directory = candidate;
-    directory.extent = {std::string(directory_of({candidate.extent.prefix, {}}))};
-    directory.any_size = busy;
-    siblings = static_cast<size_t>(std::ranges::count_if(kept_, [&](const Kept& kept) {
-      return kept.mirror->extent().one_key &&
-             directory_of(kept.mirror->range()) == directory.extent.prefix;
-    }));
-    const bool fits = busy || automatic_mirrors() < kMaxByUse;
-    const std::optional<Forwarded> obstacle = rests(directory);
-    if (obstacle == Forwarded::kRoom && !busy) return std::nullopt;
-    if (siblings >= kMaxKeys && fits && !obstacle && !candidate.exact) return directory;
-  }
-  const bool fits =
-      busy || (siblings < kMaxKeysApart && automatic_mirrors() < kMaxByUse - kReservedForBusy);
-  return fits && !rests(candidate) ? std::optional(candidate) : std::nullopt;
+bool Keeper::has_place(const Demand::Candidate& candidate) const {
+  if (candidate.busy_count > 0) return true;
+  if (automatic_mirrors() >= kMaxByUse - kReservedForBusy) return false;
+  if (!candidate.extent.one_key) return true;
+  const std::string_view directory = directory_of({candidate.extent.prefix, {}});
+  const auto siblings = std::ranges::count_if(kept_, [&](const Kept& kept) {
+    return kept.mirror->extent().one_key && directory_of(kept.mirror->range()) == directory;
+  });
+  return static_cast<size_t>(siblings) < kMaxKeysApart;
 }
 
 // One that serves the candidate, or is about to.
@@ -266,31 +230,31 @@ const Mirror* Keeper::mirror_of(const Demand::Candidate& candidate) const {
   return nullptr;
 }
 
-std::optional<Forwarded> Keeper::rests(const Demand::Candidate& candidate) const {
-  const auto found = std::ranges::find_if(resting_, [&](const Resting& one) {
+bool Keeper::rests(const Demand::Candidate& candidate) const {
+  return std::ranges::any_of(resting_, [&](const Resting& one) {
     // A range that contains it is no smaller, and does not change less.
     if (!candidate.extent.has(one.extent)) return false;
-    if (one.reason == Forwarded::kLarge) return list_limit(candidate) <= one.max_list_bytes;
+    if (one.reason == Forwarded::kLarge) return candidate.max_bytes <= one.max_list_bytes;
     if (one.reason == Forwarded::kRoom) return one.busy || candidate.busy_count == 0;
     // One client's narrow permission must not deprive another of a mirror.
     return one.reason != Forwarded::kDenied || !mirrors_.may_borrow(origin_of(candidate)) ||
            !mirrors_.demand.loans.covering(Mirror(candidate.extent).range(), executor_.now_ms());
   });
-  return found != resting_.end() ? std::optional(found->reason) : std::nullopt;
 }
 
 // Bounds the memory of the lists in flight, whose sizes are not known in advance.
 bool Keeper::can_load(const Mirror& mirror, size_t max_list_bytes) const {
   const size_t room = mirrors_.room_for(mirror);
   const auto expected = [room](const Mirror& one, size_t limit) {
-    return std::min(room, one.extent().one_key ? kSmallBytes : limit);
+    constexpr size_t kValueBytes = size_t{1} << 20;
+    return std::min(room, one.extent().one_key ? kValueBytes : limit);
   };
   size_t lists = 1;
   size_t bytes = expected(mirror, max_list_bytes);
   for (const Kept& kept : kept_) {
     if (!is_loading(*kept.mirror)) continue;
     ++lists;
-    bytes += expected(*kept.mirror, kept.max_list_bytes);
+    bytes += expected(*kept.mirror, kept.feed->max_list_bytes());
   }
   return lists <= kMaxLoading && bytes <= 2 * room;
 }
@@ -305,10 +269,10 @@ void Keeper::report_obstacles() {
 
 void Keeper::drop(size_t at, std::string_view reason) {
   const std::shared_ptr<Mirror> mirror = kept_[at].mirror;
-  const size_t max_list_bytes = mirror->changes() == 0 ? kept_[at].max_list_bytes : SIZE_MAX;
+  const size_t max_list_bytes = kept_[at].feed->max_list_bytes();
   const bool busy = kept_[at].busy;
   kept_.erase(kept_.begin() + static_cast<ptrdiff_t>(at));  // and with it the feed
-  mirror->set_state(State::kLoading);
+  mirror->set_condition({.supply = Supply::kRefused}, executor_.now_ms());
   mirrors_.remove(*mirror);
   metrics_.dropped.with({reason}).add();
   LOG_INFO(upstream_.logger(), "stopped mirroring a range", {"prefix", mirror->prefix()},
@@ -334,15 +298,17 @@ void Keeper::tell(debug::Part& part) const {
     } else {
       part.add("prefix", mirror.prefix());  // configured, and a label of the metrics
     }
-    part.add("state", state_name(mirror.state()))
+    const Condition condition = mirror.condition();
+    const bool stopped = mirror.by_use() && condition.supply == Supply::kRefused;
+    const char* const credentials = mirror.borrowed() ? "client" : "proxy";
+    part.add("state", state_name(condition.state()))
         .add("made_for", origin_name(mirror.origin()))
-        .add("credentials", mirror.stopped()    ? "none"
-                            : mirror.borrowed() ? "client"
-                                                : "proxy")
+        .add("credentials", stopped ? "none" : credentials)
         .add("revision", mirror.store.revision())
-        .add("window_from", mirror.store.oldest() + 1)
-        .add("keys", mirror.store.view()->tree.size())
-        .add("bytes", mirror.store.bytes())
+        .add("window_from", mirror.store.oldest() + 1);
+    const bool is_public = condition.audience == Audience::kAnyone || mirror.store.revision() == 0;
+    part.add_size("keys", mirror.store.view()->tree.size(), is_public)
+        .add_size("bytes", mirror.store.bytes(), is_public)
         .add("reads", mirror.reads())
         .add("reads_a_second", static_cast<uint64_t>(kept.reads + 0.5))
         .add("watchers", mirror.watchers())

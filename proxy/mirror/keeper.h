@@ -1,15 +1,14 @@
 // Keeper: decides which ranges are mirrored. It feeds the configured mirrors, and makes automatic
 // ones from what clients ask of the members (demand.h).
 //
-// A mirror is made for a key or prefix that is requested repeatedly, and for a directory that has
-// kReads reads in about ten seconds, kWatchers watchers, or more than kMaxKeys mirrored keys. It is
-// dropped for one of these reasons:
+// An automatic mirror is dropped for one of these reasons:
 //
 //   idle         nobody has read or watched it for MirrorsOptions::idle_ms
-//   large        it exceeds Mirrors::room_for(), or kSmallBytes if clients use only a little of it
-//   hot          its events cost the members more than its readers would
+//   large        it exceeds Mirrors::room_for(), or the bytes that its candidate allows
+//   hot          it has cost the members kSmallBytes more than it has saved them
 //   denied       neither the proxy nor a lender may read all of it
 //   credentials  it has stopped for lack of a loan, or authentication was disabled
+//   history      its watch cannot resume, because the revision has been compacted
 //   room         there are too many, or they are too large together, and it is the least used
 //   within       a larger one has its keys
 //   old          members before 3.4.31 and 3.5.13 do not report progress reliably
@@ -21,7 +20,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -38,15 +36,10 @@ namespace gatehouse::mirror {
 class Keeper {
  public:
   static constexpr uint64_t kLookMs = 1000;
-  static constexpr uint64_t kLooksToFade = 10;
-  static constexpr double kReads = 100;
-  static constexpr double kWatchers = 2.5;
   static constexpr size_t kMaxByUse = 256;
   static constexpr size_t kReservedForBusy = 32;  // of those; a repetition evicts nothing
   static constexpr size_t kMaxLoading = 16;
-  static constexpr size_t kMaxKeys = 2;
-  static constexpr size_t kMaxKeysApart = 64;  // of a directory that cannot be mirrored
-  static constexpr size_t kSmallBytes = size_t{1} << 20;
+  static constexpr size_t kMaxKeysApart = 64;  // of one directory
   static constexpr uint64_t kRestMs = 300'000;
 
   // All outlive it. `copies` may be null: nothing on disk.
@@ -62,20 +55,22 @@ class Keeper {
     std::shared_ptr<Mirror> mirror;
     std::unique_ptr<Feed> feed;
     std::unique_ptr<DiskCopy> copy;  // may be null
-    size_t max_list_bytes = SIZE_MAX;
     bool busy = false;  // it was made from the census
     uint64_t used_ms = 0;
     uint64_t seen_reads = 0;
     uint64_t seen_changes = 0;
-    uint64_t seen_deliveries = 0;
-    double unused_changes = 0;  // beyond what its reads and watchers justify
+    int64_t written_off = 0;  // savings that no longer count
+    bool in_debt = false;     // at the last look
     double reads = 0;  // a second, of late
     double changes = 0;
+
+    // The bytes that it has saved the members, less those that it has cost them since its list.
+    int64_t balance() const;
   };
   struct Resting {
     Extent extent;
     Forwarded reason;
-    size_t max_list_bytes;
+    size_t max_list_bytes;  // that were not enough
     bool busy;
     uint64_t until_ms;
   };
@@ -87,13 +82,11 @@ class Keeper {
   std::string_view reason_to_drop(const Kept& kept) const;  // "": none
   void make_room_for_dns();
   void make_room();
-  void take_busy_directories();
   // Returns false if the candidate has to be considered again, after a mirror has loaded.
   bool settle(const Demand::Candidate& candidate);
-  std::optional<Demand::Candidate> choose(const Demand::Candidate& candidate) const;
+  bool has_place(const Demand::Candidate& candidate) const;
   const Mirror* mirror_of(const Demand::Candidate& candidate) const;
-  // Why the candidate is not tried for now; nothing if it may be.
-  std::optional<Forwarded> rests(const Demand::Candidate& candidate) const;
+  bool rests(const Demand::Candidate& candidate) const;
   bool can_load(const Mirror& mirror, size_t max_list_bytes) const;
   size_t automatic_mirrors() const { return kept_.size() - mirrors_.options().prefixes.size(); }
   void report_obstacles();
@@ -107,7 +100,6 @@ class Keeper {
   std::vector<Kept> kept_;  // first those of the configuration
   std::vector<Resting> resting_;
   std::vector<Demand::Candidate> candidates_;
-  uint64_t looks_ = 0;
   uint64_t old_until_ms_ = 0;
   env::Timer timer_;
   const std::shared_ptr<Wake> wake_;

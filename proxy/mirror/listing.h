@@ -40,9 +40,10 @@ class Listing final {
     ~Owner() = default;
   };
 
-  // The upstream and the owner outlive it. `revision` 0 is the newest.
+  // The upstream and the owner outlive it. `revision` 0 is the newest. With `max_bytes`, it starts
+  // small, and a page that would exceed them is not read but reported with an empty header.
   Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Owner& owner,
-          int64_t revision = 0);
+          int64_t revision = 0, size_t max_bytes = SIZE_MAX);
 
   const Caller& caller() const { return caller_; }
   // All pages came over connections up to this one, so that they are of one history.
@@ -58,6 +59,7 @@ class Listing final {
   Owner& owner_;
   std::unique_ptr<rpc::ClientCall> call_;
   const uint64_t asked_ms_;
+  const size_t max_bytes_;
   Tree keys_;
   size_t bytes_ = 0;
   uint64_t connection_ = upstream::kAnyConnection;

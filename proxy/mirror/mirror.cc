@@ -3,31 +3,11 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/check.h"
 #include "common/base/prefix.h"
 #include "common/base/raise.h"
-#include "common/codec/proto_fields.h"
 
 namespace gatehouse::mirror {
-
-std::string_view state_name(State state) {
-  switch (state) {
-    case State::kLoading:
-      return "loading";
-    case State::kFromDisk:
-      return "from disk";
-    case State::kDnsOnly:
-      return "DNS only";
-    case State::kServing:
-      return "serving";
-    case State::kGuarded:
-      return "guarded";
-    case State::kDenied:
-      return "denied";
-    case State::kTooLarge:
-      return "too large";
-  }
-  return "";
-}
 
 int64_t version_number(std::string_view version) {
   int64_t parts[3] = {0, 0, 0};
@@ -60,10 +40,45 @@ Mirror::Mirror(Extent extent, Origin origin)
       end_(extent_.one_key ? std::string() : prefix_end(extent_.prefix)),
       own_refused_(by_use() ? std::make_shared<std::atomic<bool>>(false) : nullptr) {}
 
+Condition Mirror::condition() const {
+  Condition now = condition_.load();
+  if (!now.listed()) return now;
+  now.contents = verified() ? Contents::kProven : Contents::kUnproven;
+  if (now.audience == Audience::kAnyone && suspected()) now.audience = Audience::kDenied;
+  return now;
+}
+
+void Mirror::set_condition(Condition next, uint64_t now_ms) {
+  const Condition before = condition_.load();
+  CHECK(next.valid());
+  if (by_use()) {
+    CHECK(next.contents != Contents::kSaved);
+    CHECK(before.supply != Supply::kRefused || next.supply == Supply::kRefused);
+  } else {
+    CHECK(next.supply != Supply::kBacklog);
+  }
+  if (next.watched()) {
+    cut_off_since_ms_.store(0);
+  } else if (cut_off_since_ms() == 0) {
+    cut_off_since_ms_.store(now_ms);
+  }
+  condition_.store(next);
+  if (next != before) tell();
+}
+
+bool Mirror::unusable() const {
+  const Condition now = condition();
+  if (now.contents == Contents::kTooLarge) return true;
+  return by_use() ? now.supply == Supply::kRefused : now.audience == Audience::kDenied;
+}
+
 void Mirror::suspect() {
-  suspicions_.fetch_add(1, std::memory_order_acq_rel);
-  State serving = State::kServing;
-  if (state_.compare_exchange_strong(serving, State::kDenied)) tell();
+  ++suspicions_;
+  if (condition_.load().audience == Audience::kAnyone) tell();
+}
+
+void Mirror::clear_suspicions(uint64_t suspicions) {
+  if (cleared_suspicions_.exchange(suspicions) != suspicions) tell();
 }
 
 void Mirror::doubt() {
@@ -77,13 +92,7 @@ void Mirror::note_quorum(uint64_t now_ms) {
 
 void Mirror::set_verified(uint64_t doubts) {
   verified_doubts_.store(doubts);
-  reloading_.store(false);
   if (verified()) disputed_until_ms_.store(0);
-  tell();
-}
-
-void Mirror::set_reloading() {
-  reloading_.store(true);
   tell();
 }
 
@@ -104,11 +113,13 @@ etcd::ResponseHeader Mirror::header(int64_t revision) const {
           .raft_term = raft_term()};
 }
 
+void Mirror::note_change(int64_t revision, uint64_t now_ms) {
+  written_.note(revision);
+  raise(written_ms_, now_ms);
+}
+
 int64_t Mirror::written(uint64_t now_ms) const {
-  const uint64_t cut_off_ms = cut_off_since_ms();
-  if (cut_off_ms != 0 && std::max(cut_off_ms, written_ms_.load()) + kTellMs <= now_ms) return 0;
-  if (!can_reach() && written_ms_.load() + kTellMs <= now_ms) return 0;
-  return written_.get();
+  return can_reach() || awaits_change(now_ms) ? written_.get() : 0;
 }
 
 void Mirror::confirm(int64_t revision, uint64_t asked_ms) {
@@ -122,14 +133,15 @@ void Mirror::want(int64_t revision) {
   wake_feed();
 }
 
+void Mirror::expect_probe(uint64_t now_ms) {
+  constexpr uint64_t kDistantMs = 5;
+  if (round_trip_ms() < kDistantMs || whole()) return;
+  if (probed_until_ms_.exchange(now_ms + round_trip_ms()) <= now_ms) wake_feed();
+}
+
 void Mirror::wake_feed() {
   const MutexLock lock(mutex_);
   if (feed_ != nullptr) feed_->ring();
-}
-
-void Mirror::set_state(State state) {
-  state_.store(state, std::memory_order_release);
-  tell();
 }
 
 void Mirror::set_identity(uint64_t cluster_id, uint64_t member_id, uint64_t raft_term) {
@@ -162,14 +174,26 @@ MirrorList::MirrorList(Items mirrors) : mirrors_(std::move(mirrors)), outer_(mir
 
 bool MirrorList::has(const Mirror& mirror) const { return addresses_.contains(&mirror); }
 
+size_t MirrorList::last_before(std::string_view key) const {
+  const auto after = std::ranges::upper_bound(
+      mirrors_, key, {}, [](const auto& mirror) { return std::string_view(mirror->prefix()); });
+  return static_cast<size_t>(after - begin());
+}
+
+void MirrorList::note_event(std::string_view key, int64_t revision, uint64_t now_ms,
+                            const Mirror* source) const {
+  if (key.empty()) {
+    for (const auto& mirror : mirrors_) mirror->note_change(revision, now_ms);
+  }
+  for (size_t at = last_before(key); at != 0; at = outer_[at - 1]) {
+    Mirror& mirror = *mirrors_[at - 1];
+    if (&mirror != source && mirror.range().contains(key)) mirror.note_change(revision, now_ms);
+  }
+}
+
 Mirror* MirrorList::find(const KeyRange& range) const {
-  // The last that begins at the range's key or before, and those that contain it: whatever has the
-  // key is among them.
-  const auto after = std::upper_bound(
-      begin(), end(), range.key,
-      [](std::string_view key, const auto& mirror) { return key < mirror->prefix(); });
   Mirror* found = nullptr;
-  for (auto at = static_cast<size_t>(after - begin()); at != 0; at = outer_[at - 1]) {
+  for (size_t at = last_before(range.key); at != 0; at = outer_[at - 1]) {
     Mirror& mirror = *mirrors_[at - 1];
     if (!mirror.range().covers(range)) continue;
     if (mirror.serving(/*named=*/true)) return &mirror;
@@ -220,28 +244,29 @@ void Mirrors::publish(MirrorList::Items mirrors) {
   listeners.ring();
 }
 
-void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, Mirror* found,
+void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t bytes, Mirror* found,
                              const rpc::Metadata& metadata, uint64_t now_ms) {
   if (!options_.by_use) return;
   if (found != nullptr && found->by_use()) {
     const bool authentication_is_off =
         found->state() == State::kGuarded && credentials_in(metadata).empty();
-    if (found->stopped() || authentication_is_off) {
-      found->retire();
+    if (found->condition().supply == Supply::kRefused || authentication_is_off) {
+      found->retire(Retired::kCredentials);
       demand.keeper.ring();
     } else if (found->serving(/*named=*/true) &&
-               (use != Demand::Use::kWatch || takes_watcher(*found, range))) {
+               (use != Demand::Use::kWatch || takes_watcher(*found, range, /*filtered=*/false))) {
       return demand.loans.lend(metadata, range, now_ms);
     }
   } else if (found != nullptr && !found->unusable()) {
     return;
   }
-  demand.note(use, range, metadata, now_ms);
+  demand.note(use, range, bytes, metadata, now_ms);
 }
 
-bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched) const {
-  if (mirror.locked_out() || (mirror.borrowed() && !may_borrow(Origin::kWatchers))) return false;
-  return !mirror.binds_watchers() || watched.covers(mirror.range());
+bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const {
+  if (mirror.condition().supply == Supply::kRefused) return false;
+  if (mirror.borrowed() && !may_borrow(Origin::kWatchers)) return false;
+  return !mirror.binds_watchers() || (!filtered && watched.covers(mirror.range()));
 }
 
 std::optional<Caller> Mirrors::lister(const Mirror& mirror, uint64_t now_ms) const {

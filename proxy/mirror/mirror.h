@@ -1,21 +1,8 @@
-// Mirror: a key range of the cluster kept here: the store, and what is known about how true it is.
-// Mirrors: all of them, which come and go: some are named by the configuration, others made of what
-// is read often (keeper.h).
+// Mirror: a copy of a key range, and what is known about it (condition.h). A Feed fills it from one
+// loop, and the services of every loop read it.
 //
-// A Feed fills a mirror from one loop; services of every loop read it.
-//
-//   state      what a service does with a read of the range
-//   kLoading   hands it on to a member: nothing here yet, or no whole list any more
-//   kFromDisk  answers it if it is serializable: no member does, and this is what a proxy before
-//              this one has left (disk_copy.h). Else hands it on
-//   kDnsOnly   hands it on: like kFromDisk, but the cluster has authentication (--dns-public)
-//   kServing   answers it; also while the members are away, as long as max_stale lets it
-//   kGuarded   the cluster has authentication: answers those with a token once a member has said
-//              that they may read (services/authorizer.h), hands on all others
-//   kDenied    hands it on: the cluster has authentication, and the proxy itself may not read
-//   kTooLarge  hands it on: more than it may have of --mirror-max-bytes
-//
-// One that has left the list is kLoading for good. It belongs to the loops that still know it.
+// Mirrors: the current set. The configuration names some, and automatic ones come and go with their
+// use (keeper.h). One that has left the set serves nobody, and belongs to the loops that know it.
 //
 // Thread: any, unless a comment says otherwise.
 #pragma once
@@ -31,9 +18,9 @@
 
 #include "common/base/mutex.h"
 #include "common/base/raise.h"
-#include "common/metrics/metrics.h"
 #include "etcd/response_header.h"
 #include "proxy/mirror/caller.h"
+#include "proxy/mirror/condition.h"
 #include "proxy/mirror/demand.h"
 #include "proxy/mirror/extent.h"
 #include "proxy/mirror/high_water.h"
@@ -42,18 +29,6 @@
 
 namespace gatehouse::mirror {
 
-enum class State : uint8_t {
-  kLoading,
-  kFromDisk,
-  kDnsOnly,
-  kServing,
-  kGuarded,
-  kDenied,
-  kTooLarge
-};
-// "loading", "from disk", "DNS only", "serving", "guarded", "denied", "too large"
-std::string_view state_name(State state);
-
 // 3'004'023 for "3.4.23"; 0 for what is no version.
 int64_t version_number(std::string_view version);
 
@@ -61,8 +36,12 @@ int64_t version_number(std::string_view version);
 enum class Origin : uint8_t { kConfigured, kReads, kWatchers };
 std::string_view origin_name(Origin origin);  // "configured", "reads", "watchers"
 
+// Why an automatic mirror has to make way for a new one.
+enum class Retired : uint8_t { kNo, kCredentials, kHistory };
+
 class Mirror {
  public:
+  // How long the members may take to deliver an event, and a sign of a quorum counts.
   static constexpr uint64_t kTellMs = 3000;
 
   explicit Mirror(Extent extent, Origin origin = Origin::kConfigured);
@@ -78,56 +57,39 @@ class Mirror {
   // with clients' credentials (loans.h), and never serves an anonymous client.
   bool borrowed() const { return own_refused_ && own_refused_->load(); }
   Caller own_caller() const { return {.own = true, .key = key_, .refused = own_refused_}; }
-  // Asks the keeper to drop an automatic mirror, so that a new one can be made.
-  void retire() { retired_.store(true); }
-  bool retired() const { return retired_.load(); }
+  // Asks the keeper to drop it.
+  void retire(Retired why) { retired_.store(why); }
+  Retired retired() const { return retired_.load(); }
 
   Store store;
 
-  State state() const { return state_.load(std::memory_order_acquire); }
-  bool from_disk() const { return state() == State::kFromDisk || state() == State::kDnsOnly; }
-  // Whether reads may be answered from here: those of clients who say who they are, and are
-  // authorised, or of all.
-  bool serving(bool named = false) const {
-    const State now = state();
-    return now == State::kServing || (named && now == State::kGuarded);
-  }
+  Condition condition() const;
+  State state() const { return condition().state(); }
+  bool serving(bool named = false) const { return condition().serves(named); }
+  // Watchers outlive their tokens, and then cannot return to a member unnoticed. So with
+  // authentication, an automatic mirror takes only watchers of all its events, and stays for them.
+  bool binds_watchers() const { return by_use() && state() == State::kGuarded; }
+  // It is not expected to serve again, so its keys may get another mirror.
+  bool unusable() const;
 
-  // From now on reads without a name go to the members, until one of them has answered a question
-  // without one that was asked after this: authentication may be on.
+  // Any loop can raise two objections, which change the condition until the feed has answered them.
+  //
+  // Authentication may be on. Audience::kAnyone becomes kDenied, until a member has answered an
+  // anonymous request that was sent after this.
   void suspect();
-  uint64_t suspicions() const { return suspicions_.load(std::memory_order_acquire); }
-
-  // A loop has a new connection to a member, which may have another history than the mirror, as
-  // after a restore. Until the feed has verified the mirror (verifier.h), the cluster's revisions
-  // must not be compared with the store's.
+  uint64_t suspicions() const { return suspicions_.load(); }
+  bool suspected() const { return cleared_suspicions_.load() != suspicions(); }
+  // A new connection may lead to another history, as after a restore. Contents::kProven becomes
+  // kUnproven, and the cluster's revisions must not be compared with the store's.
   void doubt();
   uint64_t doubts() const { return doubts_.load(); }
   bool verified() const { return verified_doubts_.load() == doubts(); }
+
   // Whether it holds everything up to this revision of the cluster.
   bool has(int64_t revision) const { return verified() && store.revision() >= revision; }
-  // The same for its watchers. Without a loan, a borrowed mirror stays unverified, but its watch is
-  // still as good as a client's own.
+  // The same for its watchers. An automatic mirror's watch is as good as a client's own.
   bool has_events_up_to(int64_t revision) const {
-    return (verified() || (borrowed() && !reloading())) && store.revision() >= revision;
-  }
-  // The range is about to be listed again, which takes too long for a read to wait.
-  bool reloading() const { return reloading_.load(); }
-  // It has no watch, and the members deny it a new one: its watchers have to go to a member.
-  bool locked_out() const { return locked_out_.load(); }
-  // For an automatic mirror that is final. It then serves only while no member answers.
-  bool stopped() const { return by_use() && locked_out(); }
-  // An automatic mirror that has lost its watch and may have another history than the members. If
-  // one of them can authorize a read, it should answer it too.
-  bool detached() const {
-    return stopped() || (by_use() && !verified() && cut_off_since_ms() != 0);
-  }
-  // Watchers outlive their tokens, and then cannot return to a member unnoticed. So with
-  // authentication, an automatic mirror takes only watchers of its whole range, and stays for them.
-  bool binds_watchers() const { return by_use() && state() == State::kGuarded; }
-  // It is not expected to serve again, so its keys may get another mirror.
-  bool unusable() const {
-    return state() == State::kTooLarge || (by_use() ? stopped() : state() == State::kDenied);
+    return (verified() || (by_use() && condition().watched())) && store.revision() >= revision;
   }
   // A write or a linearizable read has succeeded.
   void note_quorum(uint64_t now_ms);
@@ -169,22 +131,31 @@ class Mirror {
   // Executor::now_ms() since which there is no watch; 0: there is one.
   uint64_t cut_off_since_ms() const { return cut_off_since_ms_.load(); }
 
-  // A write that may have changed the range was answered through this proxy, at Executor::now_ms().
+  // A client is being told of a revision that may have changed the range, by the response to its
+  // write or by an event from another source.
+  void note_change(int64_t revision, uint64_t now_ms);
   void note_write(int64_t revision, uint64_t now_ms) {
     note_quorum(now_ms);
-    written_.note(revision);
-    raise(written_ms_, now_ms);
+    note_change(revision, now_ms);
   }
-  // The revision that a read must have to see all such writes. 0: any, once the members have had
-  // kTellMs to tell of the last one and cannot: none answers, or none tells of a revision without
-  // an event in the range.
+  // The revision that a read needs to see all such changes. If the mirror cannot reach a revision
+  // without an event, this is 0 once the event is overdue.
   int64_t written(uint64_t now_ms) const;
+  // Such a change is missing, and its event is not overdue yet.
+  bool awaits_change(uint64_t now_ms) const {
+    return now_ms < written_ms_.load() + kTellMs && written_.get() > store.revision();
+  }
 
-  // Asks the feed to get to this revision soon: without events only progress tells.
+  // Asks the feed to get to this revision soon, which may take a progress request.
   void want(int64_t revision);
   int64_t wanted() const { return wanted_.get(); }
+  // A member is being asked for the revision that will be wanted. If it is distant, the feed
+  // requests progress meanwhile, so that the two round trips overlap.
+  void expect_probe(uint64_t now_ms);
+  uint64_t round_trip_ms() const { return round_trip_ms_.load(std::memory_order_relaxed); }
+  bool expects_probe(uint64_t now_ms) const { return now_ms < probed_until_ms_.load(); }
 
-  // Rung after each publish, and when the state changes.
+  // Rung after each publish, and when the condition changes.
   Wakes listeners;
 
   // How much it is used: range requests that it has answered, and watchers that it feeds now.
@@ -192,12 +163,16 @@ class Mirror {
   uint64_t reads() const { return reads_.load(std::memory_order_relaxed); }
   void count_watchers(int64_t more) { watchers_.fetch_add(more, std::memory_order_relaxed); }
   int64_t watchers() const { return watchers_.load(std::memory_order_relaxed); }
-  // Events sent to watchers.
-  void count_deliveries(uint64_t more) { deliveries_.fetch_add(more, std::memory_order_relaxed); }
-  uint64_t deliveries() const { return deliveries_.load(std::memory_order_relaxed); }
+  // Those of them that want progress notifications, and may be idle while the mirror is not.
+  void count_partial_watchers(int64_t more) { partial_watchers_ += more; }
+  int64_t partial_watchers() const { return partial_watchers_.load(); }
+  // Bytes of responses and events that a member would have had to send.
+  void count_saved(uint64_t bytes) { saved_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
+  uint64_t saved_bytes() const { return saved_bytes_.load(std::memory_order_relaxed); }
 
   // --- For the feed and the keeper, on their loop.
-  void set_state(State state);
+  // Whether listed contents are proven follows from set_verified().
+  void set_condition(Condition next, uint64_t now_ms);
   // After a publish.
   void tell() { listeners.ring(); }
   // All that was committed at this moment is there. Unlike confirm() it may take back what was said.
@@ -207,19 +182,19 @@ class Mirror {
   void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
-  void set_cut_off(uint64_t since_ms) { cut_off_since_ms_.store(since_ms); }
+  void set_round_trip(uint64_t ms) { round_trip_ms_.store(ms, std::memory_order_relaxed); }
   void set_feed(std::shared_ptr<Wake> feed);  // null: it goes
   // The proof began when doubts() had this value.
   void set_verified(uint64_t doubts);
-  void set_reloading();
-  void set_locked_out(bool locked_out) {
-    if (locked_out_.exchange(locked_out) != locked_out) tell();
-  }
+  // The anonymous request was sent when suspicions() had this value.
+  void clear_suspicions(uint64_t suspicions);
   // Around a linearizable read: forgets written and wanted revisions of a lost history.
   void mark_revisions();
   void settle_revisions(int64_t cluster_revision);
   void count_changes(uint64_t more) { changes_ += more; }
   uint64_t changes() const { return changes_; }  // events and lists since it was made
+  void count_received(uint64_t bytes) { received_bytes_ += bytes; }
+  uint64_t received_bytes() const { return received_bytes_; }  // of events and comparisons
 
  private:
   void wake_feed();
@@ -230,8 +205,9 @@ class Mirror {
   const std::string end_;
   const std::shared_ptr<std::atomic<bool>> own_refused_;  // null unless by_use()
 
-  std::atomic<State> state_{State::kLoading};
-  std::atomic<uint64_t> suspicions_{0};
+  std::atomic<Condition> condition_{Condition()};
+  std::atomic<uint64_t> suspicions_{1};
+  std::atomic<uint64_t> cleared_suspicions_{0};
   std::atomic<uint64_t> cluster_id_{0};
   std::atomic<uint64_t> member_id_{0};
   std::atomic<uint64_t> raft_term_{0};
@@ -243,19 +219,21 @@ class Mirror {
   std::atomic<uint64_t> doubts_{0};
   std::atomic<uint64_t> verified_doubts_{0};
   std::atomic<uint64_t> disputed_until_ms_{0};
-  std::atomic<bool> reloading_{false};
-  std::atomic<bool> locked_out_{false};
-  std::atomic<bool> retired_{false};
+  std::atomic<Retired> retired_{Retired::kNo};
   std::atomic<uint64_t> history_id_{0};
   HighWater wanted_;
   HighWater written_;
   std::atomic<uint64_t> written_ms_{0};
+  std::atomic<uint64_t> round_trip_ms_{0};  // of the last check
+  std::atomic<uint64_t> probed_until_ms_{0};
 
   // Written by all loops, so not beside what they read for each request.
   alignas(64) std::atomic<uint64_t> reads_{0};
   std::atomic<int64_t> watchers_{0};
-  std::atomic<uint64_t> deliveries_{0};
+  std::atomic<int64_t> partial_watchers_{0};
+  std::atomic<uint64_t> saved_bytes_{0};
   uint64_t changes_ = 0;
+  uint64_t received_bytes_ = 0;
 
   Mutex mutex_;
   std::shared_ptr<Wake> feed_ GUARDED_BY(mutex_);
@@ -277,8 +255,16 @@ class MirrorList {
   // Of those that have all of the range the smallest that serves; if none does, one from disk, or
   // else the smallest. Null when none has it.
   Mirror* find(const KeyRange& range) const;
+  // Calls Mirror::note_change() on those that have the key, except for the event's `source`. An
+  // empty key stands for any.
+  void note_event(std::string_view key, int64_t revision, uint64_t now_ms,
+                  const Mirror* source = nullptr) const;
 
  private:
+  // The place + 1 of the last mirror that begins at or before the key; 0: none. Those that have the
+  // key are among it and its outer ones.
+  size_t last_before(std::string_view key) const;
+
   Items mirrors_;  // by key; of two with the same one the larger first
   std::vector<size_t> outer_;  // of each the smallest that contains it, as place + 1; 0: none
   std::unordered_set<const Mirror*> addresses_;
@@ -316,15 +302,16 @@ class Mirrors {
   Wakes listeners;  // rung when there is another list
 
   Demand demand;
-  // A member has accepted a forwarded read or watch. `found` is the mirror of its range, or null.
-  void note_forwarded(Demand::Use use, const KeyRange& range, Mirror* found,
+  // A member has accepted a forwarded read or watch, and sent `bytes` for it. `found` is the mirror
+  // of its range, or null.
+  void note_forwarded(Demand::Use use, const KeyRange& range, size_t bytes, Mirror* found,
                       const rpc::Metadata& metadata, uint64_t now_ms);
   // Whether clients' credentials may feed a mirror for this purpose.
   bool may_borrow(Origin purpose) const {
     return purpose != Origin::kWatchers || options_.borrow_for_watches;
   }
   // Whether a watcher of `watched`, which is within the mirror's range, may join it.
-  bool takes_watcher(const Mirror& mirror, const KeyRange& watched) const;
+  bool takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const;
   // Who can list and watch the mirror's range now, and who can at least read some key. There is
   // always one, unless the mirror is borrowed.
   std::optional<Caller> lister(const Mirror& mirror, uint64_t now_ms) const;

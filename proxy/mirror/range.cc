@@ -95,6 +95,17 @@ void append_more_and_count(bool more, int64_t count, std::string& out) {
 
 }  // namespace
 
+bool rows_exceed(const Tree& tree, const RangeQuery& query, size_t bytes) {
+  if (query.count_only) return false;
+  size_t sum = 0;
+  int64_t rows = 0;
+  tree.visit(query.range(), [&](const Entry& entry) {
+    sum += query.keys_only ? entry.key().size() : entry.record().size();
+    return sum <= bytes && ++rows != query.limit;
+  });
+  return sum > bytes;
+}
+
 bool append_range_fields(const Tree& tree, const RangeQuery& query, bool keys_only_with_lease,
                          std::string& out, size_t max_bytes) {
   int64_t count = 0;

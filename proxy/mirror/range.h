@@ -39,6 +39,10 @@ inline bool needs_sorting(const RangeQuery& query) {
   return !query.count_only && (!query.by_key() || query.filtered());
 }
 
+// Whether the pairs of the response take more than `bytes`, not counting filters. It visits no more
+// entries than fit.
+bool rows_exceed(const Tree& tree, const RangeQuery& query, size_t bytes);
+
 // kvs, more and count of a RangeResponse. The query is answerable(); its revision is the tree's.
 // Members before 3.7 show the lease of a key also when keys only are asked for.
 // Gives up and returns false once the rows take `out` past `max_bytes`.

@@ -17,7 +17,7 @@ constexpr uint64_t kLookMs = 250;
 constexpr size_t kMaxFloors = 10'000;
 
 Status gone() { return unavailable("there is no such mirror any more"); }
-Status being_reloaded() { return Status(StatusCode::kOutOfRange, "the mirror is being reloaded"); }
+Status not_fed() { return Status(StatusCode::kOutOfRange, "the mirror cannot catch up now"); }
 Status too_slow() { return Status(StatusCode::kDeadlineExceeded, "the mirror is behind"); }
 
 }  // namespace
@@ -63,6 +63,12 @@ const View& Reader::view(Mirror& mirror) {
   return *cached->view;
 }
 
+void Reader::count_saved(const Mirror& mirror, size_t bytes) {
+  const auto cached = std::ranges::find(views_, &mirror, &Cached::mirror);
+  CHECK(cached != views_.end());
+  cached->saved_bytes += kCallBytes + bytes;
+}
+
 uint64_t Reader::age_ms(const Mirror& mirror) const {
   const int64_t age = static_cast<int64_t>(executor_.now_ms()) - mirror.fresh_ms();
   return static_cast<uint64_t>(std::max<int64_t>(age, 0));
@@ -80,16 +86,21 @@ void Reader::wait_current(Mirror& mirror, Waiter& waiter, int64_t history) {
   waiter.revision_ = 0;
   waiter.history_ = history;
   put(waiter, next_probe_);
+  mirror.expect_probe(waiter.since_ms_);
   // At the end of the turn, for all reads that arrived in it.
   executor_.at_turn_end(*this);
 }
 
 bool Reader::has_reached(const Waiter& waiter) {
-  if (!waiter.needs_contents() && waiter.mirror_->verified() && !waiter.mirror_->reloading()) {
-    return true;
-  }
+  if (!waiter.needs_contents() && waiter.mirror_->verified() && !is_hopeless(waiter)) return true;
   return waiter.for_progress() ? waiter.mirror_->has_events_up_to(waiter.revision_)
                                : waiter.mirror_->has(waiter.revision_);
+}
+
+bool Reader::is_hopeless(const Waiter& waiter) {
+  const Condition now = waiter.mirror_->condition();
+  if (!waiter.mirror_->by_use() || waiter.for_progress()) return now.stalled();
+  return now.contents != Contents::kProven || now.supply != Supply::kWatch;
 }
 
 void Reader::wait_for(Mirror& mirror, int64_t revision, Waiter& waiter) {
@@ -118,7 +129,10 @@ void Reader::on_turn_end() {
 
 // One that is kept keeps what has been replaced since.
 void Reader::forget_views() {
-  for (const Cached& cached : views_) cached.mirror->count_reads(cached.reads);
+  for (const Cached& cached : views_) {
+    cached.mirror->count_reads(cached.reads);
+    cached.mirror->count_saved(cached.saved_bytes);
+  }
   views_.clear();
 }
 
@@ -251,7 +265,7 @@ void Reader::reach(Waiter& waiter) {
   waiter.mirror_->want(waiter.revision_);
   if (!patience_.armed()) patience_.arm(kLookMs);
   // Published between the look and the waiting: nobody would ring again.
-  if (has_reached(waiter) || waiter.mirror_->reloading()) wake_->ring();
+  if (has_reached(waiter) || is_hopeless(waiter)) wake_->ring();
 }
 
 void Reader::on_changed() {
@@ -265,11 +279,11 @@ void Reader::on_changed() {
   for (auto it = reaching_.begin(); it != reaching_.end();) {
     Waiter& waiter = **it++;
     const bool reached = has_reached(waiter);
-    if (!reached && !waiter.mirror_->reloading()) continue;
+    if (!reached && !is_hopeless(waiter)) continue;
     cancel(waiter);
     put(waiter, reached ? ready_ : released);
   }
-  finish(released, being_reloaded());
+  finish(released, not_fed());
   if (highest_floor_ != 0) drop_old_floors();
   finish(ready_, Status());
 }
@@ -320,8 +334,13 @@ void Reader::finish(std::list<Waiter*>& waiters, const Status& status) {
 void Reader::look_at_times() {
   const uint64_t now = executor_.now_ms();
   std::list<Waiter*> late;
-  while (!reaching_.empty() && reaching_.front()->since_ms_ + kPatienceMs <= now) {
-    Waiter& waiter = *reaching_.front();
+  const bool outage = !member_answers();
+  for (auto it = reaching_.begin(); it != reaching_.end();) {
+    Waiter& waiter = **it++;
+    // The member that feeds an automatic mirror may have lost its peers.
+    const bool optional = waiter.mirror_->by_use() && !waiter.for_progress();
+    const uint64_t patience_ms = optional ? kLookMs + waiter.mirror_->round_trip_ms() : kPatienceMs;
+    if (!outage && now < waiter.since_ms_ + patience_ms) continue;
     cancel(waiter);
     put(waiter, late);
   }
@@ -347,6 +366,15 @@ void Reader::raise_floor(const std::string& peer, int64_t revision) {
   int64_t& floor = floors_[peer];
   floor = std::max(floor, revision);
   highest_floor_ = std::max(highest_floor_, revision);
+}
+
+void Reader::note_event(std::string_view key, int64_t revision) {
+  highest_seen_.note(revision);
+  // A mirror that this loop does not know yet may have been listed before the event.
+  if (!mirrors_.is_current(*list_)) {
+    return mirrors_.list()->note_event(key, revision, executor_.now_ms());
+  }
+  list_->note_event(key, revision, executor_.now_ms());
 }
 
 int64_t Reader::floor_of(const std::string& peer) const {

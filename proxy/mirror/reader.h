@@ -43,7 +43,7 @@ class Reader final : private env::TurnEndHook {
    public:
     // From a later turn, once. OK: the mirror has what was waited for. Otherwise a member is to be
     // asked, and the mirror may be gone after this call. The waiter may be destroyed here, and may
-    // wait again. OutOfRange: the mirror is being reloaded, or see wait_current().
+    // wait again. OutOfRange: the mirror cannot catch up now, or see wait_current().
     virtual void on_reached(const Status& status) = 0;
     // It waits for a progress notification. Watchers outlive their tokens, so if there are no
     // credentials for a probe, the revision of any member will do, as it does at that member.
@@ -95,6 +95,9 @@ class Reader final : private env::TurnEndHook {
   // To answer a read by: the newest there is. Valid until the end of the turn or the next call for
   // this mirror.
   const View& view(Mirror& mirror);
+  // A response of this size was made from the last view().
+  void count_saved(const Mirror& mirror, size_t bytes);
+  bool member_answers() const { return upstream_.usable(); }
   // For how long the mirror may have missed something.
   uint64_t age_ms(const Mirror& mirror) const;
 
@@ -109,6 +112,10 @@ class Reader final : private env::TurnEndHook {
   // connection, by the address of its peer.
   void raise_floor(const std::string& peer, int64_t revision);
   int64_t floor_of(const std::string& peer) const;
+  // A member's event is about to be sent to a client, which must not read that key older.
+  void note_event(std::string_view key, int64_t revision);
+  // The highest revision that a member has shown to a client of this loop.
+  int64_t highest_seen() const { return highest_seen_.get(); }
 
  private:
   struct Probe {
@@ -122,6 +129,7 @@ class Reader final : private env::TurnEndHook {
   void on_turn_end() override;
   void put(Waiter& waiter, std::list<Waiter*>& list);
   static bool has_reached(const Waiter& waiter);
+  static bool is_hopeless(const Waiter& waiter);
   std::optional<Caller> prober(const Probe& probe) const;
   void start_probe();
   void probe_without_credentials(Probe& probe, const rpc::CallOptions& options);
@@ -153,6 +161,7 @@ class Reader final : private env::TurnEndHook {
     Mirror* mirror;
     std::shared_ptr<const View> view;
     uint64_t reads = 0;  // this turn
+    uint64_t saved_bytes = 0;
   };
   std::shared_ptr<const MirrorList> list_;
   std::vector<Cached> views_;  // taken in this turn

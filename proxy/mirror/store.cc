@@ -74,7 +74,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   replaced_revision_ = last_revision();
   view_ = std::move(view);
   revision_.store(revision, std::memory_order_release);
-  bytes_.store(record_bytes_ + Tree::node_bytes(tree_.size()), std::memory_order_relaxed);
+  bytes_.store(tree_bytes(), std::memory_order_relaxed);
 }
 
 Step& Store::pending(int64_t revision) {
@@ -163,8 +163,7 @@ void Store::publish(int64_t revision) {
     old = std::exchange(view_, std::move(view));
     drop_expired_steps();
     revision_.store(revision, std::memory_order_release);
-    bytes_.store(record_bytes_ + Tree::node_bytes(tree_.size()) + window_bytes_,
-                 std::memory_order_relaxed);
+    bytes_.store(tree_bytes() + window_bytes_, std::memory_order_relaxed);
   }
   pending_.clear();
   published_record_bytes_ = record_bytes_;
@@ -183,8 +182,7 @@ void Store::discard() {
 }
 
 void Store::trim() {
-  const size_t tree_bytes = record_bytes_ + Tree::node_bytes(tree_.size());
-  const size_t room = std::min(kMaxWindowBytes, max_bytes_ - std::min(max_bytes_, tree_bytes));
+  const size_t room = std::min(kMaxWindowBytes, max_bytes_ - std::min(max_bytes_, tree_bytes()));
   while (steps_.size() > kMaxSteps || (window_bytes_ > room && !steps_.empty())) {
     drop_oldest_step();
   }
@@ -213,9 +211,15 @@ int64_t Store::oldest() const {
   return oldest_;
 }
 
+int64_t Store::horizon() const {
+  const MutexLock lock(mutex_);
+  return std::max({oldest_, compacted_, expired_});
+}
+
 std::optional<Tree> Store::at(int64_t revision) const {
   const MutexLock lock(mutex_);
-  if (revision < std::max(oldest_, compacted_) || revision > view_->revision) return std::nullopt;
+  if (revision < std::max({oldest_, compacted_, expired_})) return std::nullopt;
+  if (revision > view_->revision) return std::nullopt;
   auto after = first_from(steps_, revision + 1);
   return after == steps_.begin() ? oldest_tree_ : (*std::prev(after))->tree;
 }
@@ -236,6 +240,13 @@ void Store::compact(int64_t revision) {
   expired_ = std::max(expired_, revision - 1);
   compacted_ = std::max(compacted_, revision);
   drop_expired_steps();
+}
+
+void Store::forget_before(int64_t revision) {
+  const MutexLock lock(mutex_);
+  expired_ = std::max(expired_, revision);
+  drop_expired_steps();
+  bytes_.store(tree_bytes() + window_bytes_, std::memory_order_relaxed);
 }
 
 void Store::drop_expired_steps() {

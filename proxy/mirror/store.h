@@ -83,6 +83,10 @@ class Store {
   void publish(int64_t revision);
   // Takes back what was applied since the last publish().
   void discard();
+  // Earlier revisions are no longer read. Watchers that are behind still get their steps.
+  void forget_before(int64_t revision);
+  // bytes() without the window.
+  size_t tree_bytes() const { return record_bytes_ + Tree::node_bytes(tree_.size()); }
 
   // --- Any thread.
 
@@ -99,6 +103,8 @@ class Store {
 
   // The window begins behind this revision: watchers may begin at the one after it.
   int64_t oldest() const;
+  // The least revision that can be read, which a compaction may have raised above oldest().
+  int64_t horizon() const;
   // The tree at an older revision; nothing where the window does not reach, or what was compacted.
   std::optional<Tree> at(int64_t revision) const;
   // Appends the steps of revisions >= from, at most `limit`, in order. False when some may be

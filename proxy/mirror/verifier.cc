@@ -21,8 +21,8 @@ bool same_pairs(const Tree& ours, const Tree& theirs, const KeyRange& range) {
 
 }  // namespace
 
-uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes) {
-  return entropy.next() % std::min<uint64_t>(1000 + bytes / 1024, 15'000);
+uint64_t reload_delay_ms(env::Entropy& entropy, const Store& store) {
+  return entropy.next() % std::min<uint64_t>(1000 + store.tree_bytes() / 1024, 15'000);
 }
 
 Verifier::Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t cluster_id,
@@ -58,16 +58,17 @@ void Verifier::on_checked(HistoryCheck::Outcome outcome) {
   check_.reset();
   if (outcome == HistoryCheck::Outcome::kContinuous && !must_compare_) {
     continuous_ = true;
+    source_call_.reset();  // it began before this proof
     return check_sources();
   }
   if (outcome == HistoryCheck::Outcome::kUnreachable) return retry_timer_.arm(kRetryMs);
   if (outcome != HistoryCheck::Outcome::kReplaced) return schedule_comparison();
-  owner_.on_unverifiable(true, reload_delay_ms(upstream_.entropy(), mirror_.store.bytes()));
+  owner_.on_unverifiable(true, reload_delay_ms(upstream_.entropy(), mirror_.store));
 }
 
 void Verifier::check_sources() {
   source_timer_.cancel();
-  if (must_compare_) return;
+  if (must_compare_ || source_call_) return;
   const std::optional<Caller> caller =
       context_.mirrors.prober(mirror_, upstream_.executor().now_ms());
   if (!caller) return source_timer_.arm(kRetryMs);
@@ -78,6 +79,7 @@ void Verifier::check_sources() {
 }
 
 void Verifier::on_sources(const Status& status, std::string_view response) {
+  source_call_.reset();
   if (status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded) {
     return source_timer_.arm(kRetryMs);
   }
@@ -99,7 +101,7 @@ void Verifier::schedule_comparison() {
   continuous_ = false;
   check_.reset();
   source_call_.reset();
-  compare_timer_.arm(reload_delay_ms(upstream_.entropy(), mirror_.store.bytes()));
+  compare_timer_.arm(reload_delay_ms(upstream_.entropy(), mirror_.store));
   mirror_.note_quorum(upstream_.executor().now_ms());
   owner_.on_unproven();
 }
@@ -109,15 +111,19 @@ void Verifier::compare() {
   if (!caller) return compare_timer_.arm(kRetryMs);
   context_.metrics.comparisons.add();
   compared_sources_ = {};
+  compared_ = mirror_.store.view();
+  compared_bytes_ = 0;
+  compared_limit_ = mirror_.store.tree_bytes();
   begin_proof();
   Listing::Owner& owner = *this;
-  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, mirror_.store.revision());
+  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, compared_->revision);
 }
 
 bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/) {
   compared_sources_.add_member(etcd::parse_header(header).member_id);
+  mirror_.count_received(bytes - std::exchange(compared_bytes_, bytes));
   // Pairs take less room in responses than in the store, so this bounds the memory of a comparison.
-  const bool larger = bytes > mirror_.store.bytes() + client::Pager::kPageBytes;
+  const bool larger = bytes > compared_limit_ + client::Pager::kPageBytes;
   if (!larger && etcd::parse_header(header).cluster_id == cluster_id_) return true;
   listing_.reset();
   owner_.on_unverifiable(true, 0);
@@ -126,11 +132,11 @@ bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/
 
 void Verifier::on_listed(Tree keys, int64_t revision, uint64_t /*asked_ms*/) {
   listing_.reset();
-  if (!same_pairs(mirror_.store.view()->tree, keys, mirror_.range())) {
+  if (!same_pairs(std::exchange(compared_, nullptr)->tree, keys, mirror_.range())) {
     return owner_.on_unverifiable(true, 0);
   }
   // Only this revision is proven. The window of earlier ones may be of another history.
-  mirror_.store.reset(std::move(keys), revision);
+  mirror_.store.forget_before(revision);
   sources_ = compared_sources_;
   must_compare_ = false;
   source_timer_.arm(0);
@@ -141,6 +147,9 @@ void Verifier::on_list_failed(const Status& why) {
   const bool no_such_revision = why.code() == StatusCode::kOutOfRange;
   const bool compacted = is_compacted(why);
   listing_.reset();
+  compared_.reset();
+  // The watch takes the store to a revision that can be compared.
+  if (compacted && mirror_.condition().watched()) return compare_timer_.arm(kRetryMs);
   if (no_such_revision) return owner_.on_unverifiable(!compacted, 0);
   retry_timer_.arm(kRetryMs);
 }

@@ -6,7 +6,7 @@
 // a reload, so it waits for a random delay, but watchers carry on if nothing differs.
 //
 // The same comparison follows if the Sources are not confirmed. They are checked in every proof,
-// before a watch resumes, and periodically.
+// when a watch meets another history, and periodically.
 //
 // For a borrowed mirror, each step waits until a client lends its credentials.
 //
@@ -30,9 +30,9 @@
 
 namespace gatehouse::mirror {
 
-// A random delay before listing a range of this size again, so that proxies that reconnect together
+// A random delay before listing the store's range again, so that proxies that reconnect together
 // do not list together: up to one second, plus one for each MiB, and at most 15 seconds.
-uint64_t reload_delay_ms(env::Entropy& entropy, size_t bytes);
+uint64_t reload_delay_ms(env::Entropy& entropy, const Store& store);
 
 class Verifier final : private Listing::Owner {
  public:
@@ -41,7 +41,7 @@ class Verifier final : private Listing::Owner {
 
   class Owner {
    public:
-    // A comparison is due. The store must not change until one of the calls below.
+    // A comparison is due. From now on, the store may only change by the events of a new watch.
     virtual void on_unproven() = 0;
     virtual void on_verified() = 0;
     // The range has to be listed again, after `delay_ms`. `replaced`: the mirror is known to be
@@ -87,6 +87,9 @@ class Verifier final : private Listing::Owner {
   uint64_t connection_;
   Sources sources_;
   Sources compared_sources_;
+  std::shared_ptr<const View> compared_;
+  size_t compared_limit_ = 0;  // its size in the store
+  size_t compared_bytes_ = 0;
   bool must_compare_ = false;  // until a comparison has succeeded
   bool continuous_ = false;    // the running proof lacks only the check of the sources
   std::shared_ptr<SourceQuery::Ticket> source_call_;

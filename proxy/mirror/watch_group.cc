@@ -14,11 +14,16 @@ WatchGroup::~WatchGroup() { CHECK(watchers_ == 0); }
 
 bool WatchGroup::reaches(int64_t start) const {
   if (start == 0) return true;
-  return mirror_.verified() && start > std::max(mirror_.store.oldest(), mirror_.store.compacted());
+  return mirror_.verified() && start > mirror_.store.horizon();
 }
 
 int64_t WatchGroup::position(const Watcher& watcher) const {
   return synced(watcher) ? std::max(watcher.next - 1, known_) : watcher.next - 1;
+}
+
+bool WatchGroup::is_partial(const Watcher& watcher) const {
+  const bool filtered = watcher.shape.no_put || watcher.shape.no_delete;
+  return watcher.progress_notify && (filtered || !watcher.range->view().covers(mirror_.range()));
 }
 
 void WatchGroup::tick() {
@@ -38,6 +43,7 @@ int64_t WatchGroup::add(Watcher& watcher) {
   if (watchers_ == 0) known_ = revision;
   ++watchers_;
   mirror_.count_watchers(1);
+  if (is_partial(watcher)) mirror_.count_partial_watchers(1);
   metrics_.mirror_watchers.add();
   if (watchers_ > 1) metrics_.watchers_coalescing.add();
   watcher.group = this;
@@ -53,6 +59,7 @@ int64_t WatchGroup::add(Watcher& watcher) {
 }
 
 void WatchGroup::remove(Watcher& watcher) {
+  if (is_partial(watcher)) mirror_.count_partial_watchers(-1);
   if (synced(watcher)) {
     index_.remove(watcher);
   } else {
@@ -87,7 +94,7 @@ void WatchGroup::want_step() {
 
 // Each step keeps a whole tree alive.
 void WatchGroup::release_pass() {
-  if (sent_in_pass_ > 0) mirror_.count_deliveries(std::exchange(sent_in_pass_, 0));
+  if (sent_bytes_ > 0) mirror_.count_saved(std::exchange(sent_bytes_, 0));
   steps_.clear();
   frames_.clear();
   if (watchers_ > 0) move_cursor();
@@ -110,7 +117,8 @@ void WatchGroup::move_cursor() {
 // ---- live
 
 void WatchGroup::on_changed() {
-  if (mirror_.state() == State::kTooLarge || mirror_.locked_out()) return dismiss();
+  const Condition now = mirror_.condition();
+  if (now.contents == Contents::kTooLarge || now.supply == Supply::kRefused) return dismiss();
   follow_history();
   if (watchers_ > 0) deliver_live();
   release_pass();
@@ -224,11 +232,6 @@ void WatchGroup::flush() {
   pending_.clear();
 }
 
-void WatchGroup::count_sent(size_t events) {
-  metrics_.events_out.add(events);
-  sent_in_pass_ += events;
-}
-
 void WatchGroup::set_header(int64_t revision) {
   header_revision_ = revision;
   frames_.set_header(mirror_.header(revision));
@@ -238,10 +241,13 @@ void WatchGroup::set_header(int64_t revision) {
 void WatchGroup::deliver(Watcher& watcher) {
   watcher.got_events = true;
   watcher.sent = header_revision_;
-  count_sent(frames_.count_from(watcher.next));
-  if (!watcher.fragment) return watcher.owner->send(frames_.response(watcher.id, watcher.next));
-  frames_.fragments(watcher.id, watcher.next, kFragmentBytes,
-                    [&](std::string_view piece) { watcher.owner->send(piece); });
+  metrics_.events_out.add(frames_.count_from(watcher.next));
+  const auto send = [&](std::string_view response) {
+    sent_bytes_ += response.size();
+    watcher.owner->send(response);
+  };
+  if (!watcher.fragment) return send(frames_.response(watcher.id, watcher.next));
+  frames_.fragments(watcher.id, watcher.next, kFragmentBytes, send);
 }
 
 // ---- behind
@@ -305,7 +311,8 @@ bool WatchGroup::catch_up(Watcher& watcher) {
     read_.from = 0;
     watcher.got_events = true;
     watcher.sent = read_.done;
-    count_sent(large_->events());
+    metrics_.events_out.add(large_->events());
+    sent_bytes_ += large_->bytes();
     watcher.owner->send_large(std::move(large_));
   }
   watcher.next = std::max(watcher.next, read_.done + 1);

@@ -130,7 +130,8 @@ class WatchGroup {
   // Null unless the watcher's events of this step exceed kMaxBuiltBytes.
   std::unique_ptr<LargeResponse> large_response(const Watcher& watcher,
                                                 const std::shared_ptr<const Step>& step) const;
-  void count_sent(size_t events);
+  // See Mirror::partial_watchers().
+  bool is_partial(const Watcher& watcher) const;
   void set_header(int64_t revision);
   void deliver(Watcher& watcher);
 
@@ -156,7 +157,7 @@ class WatchGroup {
   std::vector<Pending> pending_;
   std::vector<etcd::Interest*> touched_;
   std::vector<Watcher*> stalled_;
-  size_t sent_in_pass_ = 0;
+  size_t sent_bytes_ = 0;
   etcd::EventFrames frames_;
   int64_t header_revision_ = 0;  // of the frames
   int64_t compacted_ = 0;  // the store's, as the pass began

@@ -9,6 +9,7 @@
 #include "etcd/client/methods.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
+#include "etcd/usage/forwarded.h"
 #include "proxy/mirror/reader.h"
 
 namespace gatehouse::services {
@@ -128,6 +129,7 @@ void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror
   PermissionQuestion& question = *waiter.question_;
   question.credentials = credentials_of(metadata);
   question.metadata = mirror::credentials_in(metadata);
+  question.metadata.emplace_back(usage::kPurpose, "permission check");
   question.key = range.key;
   question.end = range.end;
   question.serializable = serializable;

@@ -16,6 +16,7 @@
 #include "etcd/range_query.h"
 #include "etcd/response_header.h"
 #include "etcd/usage/forwarded.h"
+#include "proxy/mirror/decision.h"
 #include "proxy/mirror/range.h"
 
 namespace gatehouse::services {
@@ -25,6 +26,7 @@ namespace {
 using etcd::fields::RangeStreamResponse;
 using mirror::Forwarded;
 using mirror::Mirror;
+using mirror::Permission;
 using mirror::RangeQuery;
 using mirror::Reader;
 using mirror::State;
@@ -54,39 +56,37 @@ class Range : public rpc::ServerHandler,
         reader_(reader),
         misses_(misses),
         authorizer_(authorizer),
-        named_(has_credentials(call.metadata())) {}
+        permission_(has_credentials(call.metadata()) ? Permission::kUnchecked
+                                                     : Permission::kAnonymous) {}
   ~Range() override { abandon(); }
 
   void on_message(std::string_view message) override { request_.assign(message); }
 
   void on_half_close() override {
     if (!etcd::parse_range_request(request_, query_) || !mirror::answerable(query_) ||
-        !can_answer() || (named_ && query_.range().empty())) {
+        !can_answer() || (named() && query_.range().empty())) {
       return forward(Forwarded::kUnsupported);
     }
     mirror_ = reader_.find(query_.range());
-    if (mirror_ == nullptr || !may_answer()) return forward(why_not_served());
-
-    if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness)) {
+    if (mirror_ == nullptr) return forward(why_unmirrored());
+    const uint64_t now_ms = reader_.executor().now_ms();
+    if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness); bound && has_contents()) {
       const Result<std::chrono::nanoseconds> parsed = parse_duration(*bound);
       if (!parsed.ok() || parsed->count() < 0) {
         return call_.finish(invalid_argument(std::string(kMaxStaleness) +
                                              ": not a duration such as 500ms"));
       }
       bounded_ = true;
-      query_.serializable =
-          std::chrono::milliseconds(reader_.age_ms(*mirror_)) <= *parsed;
+      query_.serializable = std::chrono::milliseconds(reader_.age_ms(*mirror_)) <= *parsed;
     }
-    if (!query_.serializable && !can_wait())
-      return forward(mirror_->can_reach() ? Forwarded::kLoading : Forwarded::kOld);
-    if (!named_) return query_.serializable ? read_now() : wait_current();
-    if (query_.serializable &&
-        ((!mirror_->detached() && authorizer_.allows(call_.metadata(), query_.range())) ||
-         authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
-      return read_now();
+    if (query_.serializable) {
+      needed_ =
+          std::max(reader_.floor_of(gateway::session_of(call_.peer())), mirror_->written(now_ms));
+    } else if (mirror_->by_use()) {
+      worth_probe_ =
+          bounded_ || rows_exceed(mirror_->store.view()->tree, query_, mirror::kSmallBytes);
     }
-    started_us_ = reader_.executor().now_us();
-    authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this);
+    act();
   }
 
   void on_can_send() override {
@@ -112,10 +112,12 @@ class Range : public rpc::ServerHandler,
       response.resize(header_bytes);
       mirror::RangeCursor cursor(tree, query_, with_lease);
       if (cursor.size() > rpc::max_built_bytes()) {
+        reader_.count_saved(*mirror_, cursor.size());
         return stream({response, std::make_unique<MirrorSource>(std::move(cursor)), nullptr}, {});
       }
       cursor.read(SIZE_MAX, response);
     }
+    reader_.count_saved(*mirror_, response.size());
     // A list is given away rather than copied, if it fills the memory that would go with it.
     if (response.size() > kCopiedBytes && 2 * response.size() >= response.capacity()) {
       std::vector<std::string> whole(1);
@@ -129,10 +131,10 @@ class Range : public rpc::ServerHandler,
     if (response.capacity() > kKeptBytes) std::string().swap(response);
   }
 
-  virtual void ask_member(bool bypass) {
+  virtual void ask_member(std::string_view request, bool bypass) {
     const bool joined =
-        misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request_,
-                    query_.serializable && !bounded_, *this);
+        misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request,
+                    query_.serializable && !bounded_ && !linearized_, *this);
     const mirror::Metrics& metrics = reader_.metrics();
     (joined ? metrics.joined : bypass ? metrics.bypass : metrics.miss).add();
     metrics.cache_misses.add();
@@ -141,10 +143,10 @@ class Range : public rpc::ServerHandler,
   // A member's RangeResponse.
   virtual void hand_on(std::string_view response) { call_.send(response); }
 
-  // A member has accepted the forwarded read.
-  void note_demand() {
+  // A member has accepted the forwarded read, and answered with `bytes`.
+  void note_demand(size_t bytes) {
     if (!use_) return;
-    reader_.mirrors().note_forwarded(*std::exchange(use_, std::nullopt), query_.range(),
+    reader_.mirrors().note_forwarded(*std::exchange(use_, std::nullopt), query_.range(), bytes,
                                      reader_.find(query_.range()), call_.metadata(),
                                      reader_.executor().now_ms());
   }
@@ -176,127 +178,150 @@ class Range : public rpc::ServerHandler,
     writer_->write();
   }
 
-  bool may_answer() const {
-    return mirror_->serving(named_) || (!named_ && mirror_->state() == State::kFromDisk);
+  bool named() const { return permission_ != Permission::kAnonymous; }
+  bool has_contents() const {
+    return mirror_->serving(named()) || (!named() && mirror_->state() == State::kFromDisk);
+  }
+  bool rested(uint64_t now_ms) const {
+    return mirror_->rested_ms() != 0 && now_ms < mirror_->rested_ms() + kOldMs;
+  }
+
+  mirror::Facts gather_facts() {
+    const uint64_t now_ms = reader_.executor().now_ms();
+    const uint64_t age_ms = reader_.age_ms(*mirror_);
+    const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
+    const uint64_t cut_off_ms = mirror_->cut_off_since_ms();
+    const int64_t revision = mirror_->store.revision();
+    if (permission_ == Permission::kUnchecked && query_.serializable &&
+        (authorizer_.allows(call_.metadata(), query_.range()) ||
+         authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
+      permission_ = Permission::kGranted;
+    }
+    return {
+        .condition = mirror_->condition(),
+        .automatic = mirror_->by_use(),
+        .borrowed = mirror_->borrowed(),
+        .can_reach = mirror_->can_reach(),
+        .rested = rested(now_ms),
+        .unconfirmed = age_ms > kOldMs,
+        .expired = max_stale_ms != 0 && age_ms > max_stale_ms,
+        .member_answers = member_answered_ ? *member_answered_ : reader_.member_answers(),
+        .disputed = mirror_->disputed(now_ms),
+        .request =
+            query_.serializable ? mirror::Request::kSerializable : mirror::Request::kLinearizable,
+        .permission = permission_,
+        .requires_leader = rpc::find(call_.metadata(), "hasleader") == "true",
+        .older = query_.revision > 0 && query_.revision != revision,
+        .worth_probe = worth_probe_,
+        .probed = probed_,
+        .behind = needed_ > revision,
+        .lacks_write = mirror_->awaits_change(now_ms),
+        .may_wait = !wait_failed_ && (cut_off_ms == 0 || now_ms < cut_off_ms + Mirror::kTellMs)};
+  }
+
+  // After each wait, because the mirror may have changed or gone.
+  void proceed() {
+    mirror_ = reader_.find(query_.range());
+    mirror_ != nullptr ? act() : forward(why_unmirrored());
+  }
+
+  void act() {
+    const mirror::Decision decision = mirror::decide(gather_facts());
+    if (decision.action == mirror::Action::kServe) return answer();
+    if (decision.action == mirror::Action::kForward) {
+      // Otherwise the client's next read would find the mirror behind again.
+      if (decision.reason == Forwarded::kStale) mirror_->want(needed_);
+      return forward(decision);
+    }
+    if (started_us_ == 0) started_us_ = reader_.executor().now_us();
+    if (decision.action == mirror::Action::kHold) return reader_.wait_for(*mirror_, needed_, *this);
+    if (decision.action == mirror::Action::kProbe) {
+      // A future revision is a member's to refuse.
+      const int64_t older = query_.revision <= mirror_->store.revision() ? query_.revision : 0;
+      return reader_.wait_current(*mirror_, *this, std::max<int64_t>(older, 0));
+    }
+    if (!query_.serializable) mirror_->expect_probe(reader_.executor().now_ms());
+    authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this);
   }
 
   // Authorizer::Waiter
   void on_authorized(int64_t revision) override {
-    mirror_ = reader_.find(query_.range());  // the one before may have gone
     if (revision == 0) return forward(Forwarded::kUnauthorized);
-    if (mirror_ == nullptr || !mirror_->serving(named_) || mirror_->detached()) {
-      return forward(why_not_served());
+    permission_ = Permission::kGranted;
+    member_answered_ = true;
+    if (!query_.serializable) {
+      // It gets what a member would have read then. The permission may not cover later writes.
+      as_of_ = needed_ = revision;
+      probed_ = query_.revision <= 0;
     }
-    if (query_.serializable) return read_now();
-    // What a member would have read then, and nothing that came behind: the permission may have
-    // gone before it.
-    as_of_ = revision;
-    if (query_.revision > 0) return wait_current();
-    wait_for(revision);
+    proceed();
   }
   void on_stale_permission() override {
-    mirror_ = reader_.find(query_.range());
+    const Mirror* const mirror = reader_.find(query_.range());
     // If the mirror was confirmed meanwhile, a member is there to decide.
-    if (mirror_ == nullptr || !mirror_->serving(named_) ||
-        mirror_->fresh_ms() > static_cast<int64_t>(started_us_ / 1000)) {
+    if (mirror == nullptr || mirror->fresh_ms() > static_cast<int64_t>(started_us_ / 1000)) {
       return forward(Forwarded::kUnauthorized);
     }
-    read_now();
-  }
-
-  // The mirror gets to any revision that there is.
-  bool can_wait() const {
-    return mirror_->state() != mirror::State::kFromDisk && mirror_->can_reach();
-  }
-
-  void read_now() {
-    wait_for(std::max(reader_.floor_of(gateway::session_of(call_.peer())),
-                      mirror_->written(reader_.executor().now_ms())));
-  }
-
-  void wait_for(int64_t revision) {
-    const bool needs_proof =
-        query_.serializable ? mirror_->disputed(reader_.executor().now_ms()) : !mirror_->verified();
-    if (revision <= mirror_->store.revision() && !needs_proof) return answer();
-    if (!can_wait()) return ask_in_place_of_mirror();
-    if (started_us_ == 0) started_us_ = reader_.executor().now_us();
-    reader_.wait_for(*mirror_, revision, *this);
-  }
-
-  void wait_current() {
-    started_us_ = reader_.executor().now_us();
-    // One of the future is a member's to refuse.
-    const int64_t older = query_.revision <= mirror_->store.revision() ? query_.revision : 0;
-    reader_.wait_current(*mirror_, *this, std::max<int64_t>(older, 0));
-  }
-
-  Forwarded why_not_served() const {
-    if (mirror_ == nullptr) {
-      if (query_.revision > 0) return Forwarded::kRevision;
-      if (!query_.serializable) return Forwarded::kLinearizable;
-      return reader_.mirrors().demand.obstacle(query_.range()).value_or(Forwarded::kUnmirrored);
-    }
-    const State state = mirror_->state();
-    if (state == State::kTooLarge) return Forwarded::kLarge;
-    if (state == State::kDenied) return Forwarded::kDenied;
-    return state == State::kGuarded && !named_ ? Forwarded::kUnauthorized : Forwarded::kLoading;
-  }
-
-  // Nothing if a mirror would not save the members work: for an older revision, and for a lone
-  // linearizable read of one key, which costs as much as a revision probe.
-  std::optional<mirror::Demand::Use> use_of_a_mirror() const {
-    using Use = mirror::Demand::Use;
-    if (query_.revision != 0) return std::nullopt;
-    if (!query_.serializable && !rpc::find(call_.metadata(), kMaxStaleness)) {
-      const bool lone = mirror_ == nullptr && query_.range().point() && misses_.idle();
-      return lone ? std::nullopt : std::optional(Use::kLinearizableRead);
-    }
-    const bool partial = query_.limit > 0 || query_.keys_only || query_.count_only;
-    return partial ? Use::kPartialRead : Use::kRead;
-  }
-
-  void forward(Forwarded reason) {
-    reader_.metrics().forwarded[static_cast<size_t>(reason)].add();
-    const bool supported = reason != Forwarded::kUnsupported;
-    if (supported) use_ = use_of_a_mirror();
-    ask_member(/*bypass=*/!supported || (mirror_ != nullptr && reason != Forwarded::kRevision));
+    permission_ = Permission::kGranted;
+    member_answered_ = false;
+    proceed();
   }
 
   // Reader::Waiter
   void on_reached(const Status& status) override {
-    // Between the question and the answer it may have become another's business.
-    if (!status.ok() || !mirror_->serving(named_)) return ask_in_place_of_mirror();
-    answer();
-  }
-
-  // A mirror never answers with less than this proxy has written, but a member that has just
-  // restarted might, so the read becomes linearizable.
-  void ask_in_place_of_mirror() {
-    if (query_.serializable && mirror_->disputed(reader_.executor().now_ms())) {
-      // Of a field that occurs twice, the last value counts.
-      codec::append_tag(request_, etcd::fields::RangeRequest::kSerializable,
-                        codec::WireType::kVarint);
-      codec::append_varint(request_, 0);
-      query_ = {};
-      if (!etcd::parse_range_request(request_, query_)) query_ = {};  // its views have moved
+    if (status.ok()) {
+      needed_ = awaited_revision();
+      probed_ = true;
+    } else {
+      wait_failed_ = true;
+      member_answered_.reset();
     }
-    forward(Forwarded::kStale);
+    proceed();
   }
 
   // env::PacedWork::Item
-  void on_turn() override {
-    const mirror::MirrorList& mirrors = reader_.list();
-    if (!mirrors.has(*paced_) || !may_answer()) return forward(Forwarded::kLoading);
-    answer();
+  void on_turn() override { proceed(); }
+
+  Forwarded why_unmirrored() const {
+    if (query_.revision > 0) return Forwarded::kRevision;
+    if (!query_.serializable) return Forwarded::kLinearizable;
+    return reader_.mirrors().demand.obstacle(query_.range()).value_or(Forwarded::kUnmirrored);
+  }
+
+  std::optional<mirror::Demand::Use> use_of_a_mirror() const {
+    using Use = mirror::Demand::Use;
+    if (query_.revision != 0) return std::nullopt;
+    if (!query_.serializable && !rpc::find(call_.metadata(), kMaxStaleness)) {
+      return Use::kLinearizableRead;
+    }
+    const bool partial = (query_.limit > 0 && !query_.range().point()) || query_.keys_only ||
+                         query_.count_only || query_.filtered();
+    return partial ? Use::kPartialRead : Use::kRead;
+  }
+
+  void forward(Forwarded reason) { forward({mirror::Action::kForward, reason}); }
+  void forward(const mirror::Decision& decision) {
+    const Forwarded reason = decision.reason;
+    reader_.metrics().forwarded[static_cast<size_t>(reason)].add();
+    const bool supported = reason != Forwarded::kUnsupported;
+    if (supported) use_ = use_of_a_mirror();
+    revocable_ = decision.revocable;
+    linearized_ = decision.linearize || (bounded_ && !query_.serializable);
+    const bool mirrored =
+        mirror_ != nullptr && reason != Forwarded::kRevision && reason != Forwarded::kLinearizable;
+    if (!linearized_) return ask_member(request_, /*bypass=*/!supported || mirrored);
+    // Of a field that occurs twice, the last value counts.
+    std::string request = request_;
+    codec::append_tag(request, etcd::fields::RangeRequest::kSerializable, codec::WireType::kVarint);
+    codec::append_varint(request, 0);
+    ask_member(request, mirrored);
   }
 
   void answer() {
     const mirror::View& view = reader_.view(*mirror_);
-    if (paced_ == nullptr && !query_.range().point() && !query_.count_only &&
+    if (!paced_ && !query_.range().point() && !query_.count_only &&
         view.tree.count(query_.range()) > kFewKeys && !reader_.lists().begin(*this)) {
-      for (const auto& mirror : reader_.list()) {
-        if (mirror.get() == mirror_) paced_ = mirror;
-      }
+      paced_ = true;
       return;
     }
     const int64_t now = as_of_ != 0 ? as_of_ : view.revision;
@@ -306,17 +331,7 @@ class Range : public rpc::ServerHandler,
       if (revision <= now) older = mirror_->store.at(revision);
       if (!older) return forward(Forwarded::kRevision);
     }
-    uint64_t age_ms = reader_.age_ms(*mirror_);
-    // A member has named the revision since this read began, even if nothing confirms the mirror.
-    if (as_of_ != 0) age_ms = std::min(age_ms, (reader_.executor().now_us() - started_us_) / 1000);
-    const uint64_t rested_ms = mirror_->rested_ms();
-    const bool rested = rested_ms != 0 && reader_.executor().now_ms() < rested_ms + kOldMs;
-    // While nobody lends credentials, or the checks are omitted, a compaction goes unnoticed.
-    if (older && query_.serializable && (rested || (mirror_->borrowed() && age_ms > kOldMs))) {
-      return forward(Forwarded::kRevision);
-    }
-    const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
-    if (max_stale_ms != 0 && age_ms > max_stale_ms) return forward(Forwarded::kStale);
+    if (!query_.serializable) mirror_->confirm(needed_, started_us_ / 1000);
 
     const mirror::Metrics& metrics = reader_.metrics();
     if (started_us_ != 0) {
@@ -325,7 +340,9 @@ class Range : public rpc::ServerHandler,
     }
     (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
     metrics.cache_hits.add();
-    if (bounded_ || (age_ms > kOldMs && !rested) || mirror_->state() == mirror::State::kFromDisk) {
+    const uint64_t age_ms = reader_.age_ms(*mirror_);
+    const bool old = age_ms > kOldMs && !rested(reader_.executor().now_ms());
+    if (bounded_ || old || mirror_->state() == State::kFromDisk) {
       call_.send_initial_metadata({{"x-gatehouse-source", "mirror"},
                                    {"x-gatehouse-age", std::to_string(age_ms) + "ms"}});
     }
@@ -335,44 +352,65 @@ class Range : public rpc::ServerHandler,
   // Misses::Waiter
   void on_metadata(const rpc::Metadata& metadata) override { before_answer_ = metadata; }
   void on_answer(const rpc::CallResult& result, std::string_view response) override {
+    if (revocable_ && result.status.code() == StatusCode::kUnavailable) {
+      member_answered_ = false;
+      before_answer_.clear();
+      return proceed();
+    }
+    // The mirror would not have answered with less than the client has seen.
+    if (revocable_ && !linearized_ && result.status.ok() &&
+        etcd::header_revision(response) < needed_ && reader_.member_answers()) {
+      before_answer_.clear();
+      return forward(
+          {mirror::Action::kForward, Forwarded::kStale, /*revocable=*/true, /*linearize=*/true});
+    }
     if (result.status.ok()) {
-      begin_member_response(response);
+      begin_member_response(response, response.size());
       hand_on(response);
     } else if (!before_answer_.empty()) {
       call_.send_initial_metadata(before_answer_);
     }
     call_.finish(result.status, result.trailing);
   }
-  bool wait_for_ready() const override { return !call_.in_process(); }
+  int64_t seen_revision() const override { return reader_.highest_seen(); }
+  bool wait_for_ready() const override { return !call_.in_process() && !revocable_; }
   std::optional<uint64_t> deadline_ms() const override { return call_.deadline_ms(); }
   bool accepts_large() const override { return true; }
   void on_relay(std::unique_ptr<MemberCall>&& call, std::string_view first_part) override {
-    begin_member_response(first_part);
+    begin_member_response(first_part, call->size());
     relayed_ = std::move(call);
     relayed_->relay_to(call_);
   }
   void on_shared(const Misses::SharedResponse& response) override {
-    begin_member_response(*response.bytes);
+    begin_member_response(*response.bytes, response.bytes->size());
     stream({{}, std::make_unique<rpc::BufferSource>(response.bytes), response.memory},
            response.trailing);
   }
 
-  void begin_member_response(std::string_view response) {
+  void begin_member_response(std::string_view response, size_t size) {
     if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
     if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
     reader_.raise_floor(gateway::session_of(call_.peer()), etcd::header_revision(response));
-    note_demand();
+    note_demand(size);
   }
 
   Misses& misses_;
   Authorizer& authorizer_;
-  const bool named_;          // who came with a token
-  int64_t as_of_ = 0;         // the revision as of which the caller may read; 0: any
+  Permission permission_;
+  int64_t needed_ = 0;       // the least revision that the mirror must have
+  int64_t as_of_ = 0;        // the revision as of which the caller may read; 0: any
   uint64_t started_us_ = 0;  // 0: did not wait
   bool bounded_ = false;
-  std::optional<mirror::Demand::Use> use_;  // of a forwarded read
-  std::shared_ptr<Mirror> paced_;  // the mirror, once the read has to wait for its turn
-  rpc::Metadata before_answer_;    // a member's
+  bool worth_probe_ = false;
+  bool probed_ = false;
+  bool wait_failed_ = false;
+  bool paced_ = false;                   // it has waited for its turn
+  std::optional<bool> member_answered_;  // the last question of this read
+  // Of a forwarded read.
+  bool revocable_ = false;
+  bool linearized_ = false;
+  std::optional<mirror::Demand::Use> use_;
+  rpc::Metadata before_answer_;
   std::unique_ptr<rpc::ResponseWriter> writer_;
   std::unique_ptr<MemberCall> relayed_;
 };
@@ -427,13 +465,19 @@ class RangeStream final : public Range {
     while (call_.can_send()) {
       std::string rows;
       if (sorted_ ? sorted_->read_rows(kPieceBytes, rows) : pieces_->next(kPieceBytes, rows)) {
+        count_saved(rows);
         send({}, rows);
         continue;
       }
       if (pieces_) pieces_->append_totals(rows);
+      count_saved(rows);
       send(header_, rows);
       return finish(Status());
     }
+  }
+
+  void count_saved(std::string_view rows) {
+    if (Mirror* const mirror = reader_.find(query_.range())) mirror->count_saved(rows.size());
   }
 
   void finish(const Status& status) {
@@ -449,12 +493,12 @@ class RangeStream final : public Range {
     call_.send(message);
   }
 
-  void ask_member(bool bypass) override {
+  void ask_member(std::string_view request, bool bypass) override {
     const mirror::MirrorList& mirrors = reader_.list();
     const bool adds = std::any_of(mirrors.begin(), mirrors.end(),
                                   [](const auto& mirror) { return adds_streams(*mirror); });
     // The whole as one piece is what members before 3.7 can do.
-    if (adds && mirror::streamable(query_)) return Range::ask_member(bypass);
+    if (adds && mirror::streamable(query_)) return Range::ask_member(request, bypass);
     const mirror::Metrics& metrics = reader_.metrics();
     (bypass ? metrics.bypass : metrics.miss).add();
     metrics.cache_misses.add();
@@ -462,17 +506,19 @@ class RangeStream final : public Range {
         upstream_, rpc_, limits_, nullptr,
         [this](const rpc::ServerCall&, std::string_view message) { on_member_message(message); });
     member_side_ = pass_on_(call_);
-    member_side_->on_message(request_);
+    member_side_->on_message(request);
     member_side_->on_half_close();
   }
   void hand_on(std::string_view response) override { send({}, response); }
 
   void on_member_message(std::string_view message) {
+    received_bytes_ += message.size();
     codec::ProtoFields fields(message);
-    if (fields.next() && fields.number() == RangeStreamResponse::kRangeResponse) {
-      reader_.raise_floor(gateway::session_of(call_.peer()), etcd::header_revision(fields.bytes()));
-    }
-    note_demand();
+    if (!fields.next() || fields.number() != RangeStreamResponse::kRangeResponse) return;
+    const int64_t revision = etcd::header_revision(fields.bytes());
+    if (revision == 0) return;  // only the last piece has a header
+    reader_.raise_floor(gateway::session_of(call_.peer()), revision);
+    note_demand(received_bytes_);
   }
 
   const Rpc& rpc_;
@@ -480,6 +526,7 @@ class RangeStream final : public Range {
   const UpstreamLimits limits_;
   rpc::Server::HandlerFactory pass_on_;
   std::unique_ptr<rpc::ServerHandler> member_side_;  // once a member is asked
+  size_t received_bytes_ = 0;
   std::string header_;
   std::optional<mirror::RangePieces> pieces_;  // once a mirror answers, until the last is sent
   std::optional<mirror::RangeCursor> sorted_;  // the same for another order

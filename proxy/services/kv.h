@@ -1,8 +1,7 @@
-// KV.Range and KV.RangeStream out of the mirrors, where one may answer.
+// KV.Range and KV.RangeStream from the mirrors, where mirror/decision.h allows it.
 //
-//   serializable                     at once, with the mirror's own revision in the header; but
-//   after
-//                                    a write through this proxy has come back, not without that
+//   serializable                     at once, with the mirror's revision in the header, unless that
+//                                    lacks a write or an event that a client has seen
 //   linearizable                     after a probe for the cluster's revision (mirror/reader.h)
 //   with an older revision           from the window, else by a member
 //   "x-gatehouse-max-staleness: 1s"  as serializable while the mirror is surely no older than that,

@@ -34,6 +34,8 @@ class MemberCall final : private rpc::ClientHandler {
   MemberCall(upstream::Upstream& upstream, std::string_view path, upstream::Repeat repeat,
              rpc::CallOptions options, std::string_view request, Done done, Large large = {});
 
+  // Of a large response.
+  size_t size() const { return size_; }
   // Before relay_to(). Lets the relay resume the response if it breaks.
   void allow_resume(Relay::RangeCall range) { range_ = std::move(range); }
   // From Large only. Sends the response to `client` and finishes that call; Done is not called.

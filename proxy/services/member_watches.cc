@@ -283,11 +283,12 @@ void MemberWatches::on_client_can_send() {
   if (std::exchange(waits_, false) && call_) call_->want_message();
 }
 
-void MemberWatches::on_events_sent(Watched& watched, bool fragment, int64_t next) {
+void MemberWatches::on_events_sent(Watched& watched, bool fragment, int64_t next, size_t bytes) {
   watched.partial = fragment;
   if (fragment || next == 0) return;
   watched.next = std::max(watched.next, next);
   watched.attachment.live = true;
+  owner_.on_member_cost(watched.request, next - 1, bytes);
   owner_.on_member_sent(watched.id, next - 1);
 }
 
@@ -382,8 +383,11 @@ void MemberWatches::on_message(std::string_view response) {
     if (head.canceled) {
       end(id, with_watch_id(response, id));
     } else if (head.events) {
+      const int64_t next = visit_events(response, [this](std::string_view key, int64_t revision) {
+        owner_.on_member_event(key, revision);
+      });
       output_.relay(with_watch_id(response, id), head.fragment);
-      on_events_sent(watched, head.fragment, next_revision(response));
+      on_events_sent(watched, head.fragment, next, response.size());
     } else if (head.revision + 1 >= watched.next || watched.next == watched.request.start) {
       // Otherwise this member lags behind the watcher's previous source.
       watched.next = std::max(watched.next, head.revision + 1);
@@ -399,7 +403,10 @@ void MemberWatches::on_message(std::string_view response) {
 void MemberWatches::on_part(std::string_view bytes, size_t remaining) {
   if (hold(bytes, remaining)) return;
   const bool first = relayed_ == nullptr;
-  if (first) relayed_ = std::make_unique<client::WatchReader>(bytes.size() + remaining);
+  if (first) {
+    relayed_bytes_ = bytes.size() + remaining;
+    relayed_ = std::make_unique<client::WatchReader>(relayed_bytes_);
+  }
   const client::WatchSummary& response = relayed_->summary();
   if (!relayed_->feed(bytes) || response.events == 0) {
     return finish({internal_error("gatehouse-proxy: the member's response is malformed"), {}});
@@ -409,8 +416,11 @@ void MemberWatches::on_part(std::string_view bytes, size_t remaining) {
     Watched& watched = *found;
     std::string part = first ? with_watch_id(head, watched.id) : std::string();
     part += bytes.substr(head.size());
+    // The keys of so large a response are not worth finding.
+    if (remaining == 0) owner_.on_member_event({}, response.last_revision);
     output_.relay_part(std::move(part), remaining, response.fragment);
-    on_events_sent(watched, response.fragment || remaining > 0, response.last_revision + 1);
+    on_events_sent(watched, response.fragment || remaining > 0, response.last_revision + 1,
+                   relayed_bytes_);
   }
   if (remaining == 0) relayed_.reset();
   read_on();

@@ -53,6 +53,10 @@ class MemberWatches final : private rpc::ClientHandler {
     virtual void on_member_accepted(const WatchCreate& request) = 0;
     // Before the response that says so is sent.
     virtual void on_member_ended(int64_t id) = 0;
+    // An event is about to be sent. An empty key stands for any.
+    virtual void on_member_event(std::string_view key, int64_t revision) = 0;
+    // A response of `bytes` with events up to `revision` has been sent to a watcher.
+    virtual void on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) = 0;
     // The watcher was sent events or a notification up to `revision`. May call give_up().
     virtual void on_member_sent(int64_t id, int64_t revision) = 0;
     // A notification for the stream, which the owner may send. `requested`: the last request was
@@ -168,7 +172,7 @@ class MemberWatches final : private rpc::ClientHandler {
   // Ends the client's stream. `last_response` provides the header for cancellations.
   void finish(const rpc::CallResult& result, std::string_view last_response = {});
   // `next` is ignored for a fragment. May give the watcher up.
-  void on_events_sent(Watched& watched, bool fragment, int64_t next);
+  void on_events_sent(Watched& watched, bool fragment, int64_t next, size_t bytes);
   void on_progress(int64_t revision, std::string_view response);
   void request_progress(bool own);
   bool hold(std::string_view bytes, size_t remaining);
@@ -214,6 +218,7 @@ class MemberWatches final : private rpc::ClientHandler {
   bool retried_ = false;  // a stream that no member had processed was opened again
   bool waits_ = false;  // for room towards the client
   std::unique_ptr<client::WatchReader> relayed_;  // of a response that arrives in parts
+  size_t relayed_bytes_ = 0;
   std::optional<Held> held_;
 
   // Progress requests on the current stream. A member ignores them while a watcher is behind, so

@@ -18,6 +18,7 @@ struct Flight {
   std::unique_ptr<MemberCall> call;
   std::list<Misses::Waiter*> now;   // of the call under way
   std::list<Misses::Waiter*> next;  // of the one after it
+  int64_t seen_revision = 0;        // when the call began
   std::optional<env::Timer> gathering;
 };
 
@@ -64,6 +65,7 @@ bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_vi
   }
   Flight& flight = *slot;
   waiter.flight_ = &flight;
+  may_join = may_join && waiter.seen_revision() <= flight.seen_revision;
   waiter.list_ = found && !may_join ? &flight.next : &flight.now;
   const bool shared = !waiter.list_->empty();
   waiter.place_ = waiter.list_->insert(waiter.list_->end(), &waiter);
@@ -81,6 +83,7 @@ void Misses::start(Flight& flight, std::optional<uint64_t> deadline_ms) {
     for (Waiter* waiter : flight.next) waiter->list_ = &flight.now;
     flight.now.splice(flight.now.end(), flight.next);
   }
+  flight.seen_revision = flight.now.front()->seen_revision();
   rpc::CallOptions options;
   options.metadata = flight.metadata;
   options.max_receive_bytes = limits_.max_receive_bytes;

@@ -1,9 +1,10 @@
 // Misses: reads that a member must answer. Identical ones that wait at the same time share one
 // upstream call: "identical" is the request's bytes and all metadata, the caller's token included.
 //
-// A serializable read joins a call that is under way. A linearizable one may not - that call may
-// have read before a write that the newcomer knows of - so it joins the next, which starts when the
-// one in flight has ended, or after kGatherMs, so that sharing never costs a round trip.
+// A call in flight may have read before a write that a newcomer knows of. So only a serializable
+// read joins it, and only if no client has seen a later revision since it began. Others join the
+// next call, which starts when the first has ended or after kGatherMs, so that sharing never costs a
+// round trip.
 //
 // A large response is relayed in parts if one reader waits for it. Several readers share one copy
 // if the memory budget has room, and otherwise get a call each, so that none waits for another.
@@ -44,6 +45,8 @@ class Misses {
     // From a later turn, once.
     virtual void on_answer(const rpc::CallResult& result, std::string_view response) = 0;
 
+    // The highest revision that its client may have seen by now.
+    virtual int64_t seen_revision() const { return 0; }
     // See rpc::CallOptions.
     virtual bool wait_for_ready() const { return false; }
     // A read that an outage holds shares no call, so that its own deadline applies.

@@ -10,6 +10,7 @@
 #include "common/base/limit.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
+#include "proxy/mirror/decision.h"
 #include "proxy/services/watch_sequencer.h"
 #include "proxy/services/watch_wire.h"
 
@@ -62,7 +63,7 @@ class WatchCall final : public rpc::ServerHandler,
   // WatchSequencer::Host
   WatchGroup* group_for(const WatchCreate& request, int64_t next) override {
     Mirror* const mirror = service_.reader_.find({request.key, request.range_end});
-    if (mirror == nullptr || mirror->cut_off_since_ms() != 0) return nullptr;
+    if (mirror == nullptr || !mirror->condition().watched()) return nullptr;
     return may_begin(*mirror, request, next) ? &service_.group_of(*mirror) : nullptr;
   }
   int64_t floor() const override {
@@ -142,12 +143,20 @@ class WatchCall final : public rpc::ServerHandler,
     if (request.start < 0 || empty || !sequencer_.idle()) return pass_pending();
     mirror_ = service_.reader_.find(range);
     if (mirror_ == nullptr || !may_begin(*mirror_, request, request.start)) return pass_pending();
+    const mirror::Decision decision = mirror::decide(
+        {.condition = mirror_->condition(),
+         .automatic = mirror_->by_use(),
+         .member_answers = service_.reader_.member_answers(),
+         .request = mirror::Request::kWatch,
+         .permission = named_ ? mirror::Permission::kUnchecked : mirror::Permission::kAnonymous});
+    if (decision.action == mirror::Action::kForward) return pass_pending();
+    if (decision.action == mirror::Action::kAuthorize) {
+      return service_.authorizer_.ask(call_.metadata(), *mirror_, range, /*serializable=*/false,
+                                      *this);
+    }
     // The probe is anonymous, too: it fails once authentication is on.
     const int64_t history = request.start <= mirror_->store.revision() ? request.start : 0;
-    if (!named_) return service_.reader_.wait_current(*mirror_, *this, history);
-    // A permission check would take one round trip, and the check for a compaction another.
-    if (history != 0 && mirror_->by_use()) return pass_pending();
-    service_.authorizer_.ask(call_.metadata(), *mirror_, range, /*serializable=*/false, *this);
+    service_.reader_.wait_current(*mirror_, *this, history);
   }
 
   // Authorizer::Waiter
@@ -166,7 +175,8 @@ class WatchCall final : public rpc::ServerHandler,
 
   bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
     return mirror.serving(named_) &&
-           service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end}) &&
+           service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end},
+                                                    request.filtered()) &&
            mirror.can_reach() && service_.group_of(mirror).reaches(start);
   }
 
@@ -261,21 +271,25 @@ void WatchService::end_streams() {
 
 void WatchService::look_for_leader() {
   const uint64_t now = reader_.executor().now_ms();
+  const bool any = std::ranges::any_of(calls_, &WatchCall::wants_leader);
+  const bool borrows = std::ranges::any_of(groups_, [](const Group& each) {
+    return each.group->mirror().borrowed() && each.group->mirror().watchers() > 0;
+  });
+  if (!any || !borrows) leader_watch_.stop();
+  const bool refused = any && borrows && leader_watch_.leaderless();
   std::vector<const Mirror*> leaderless;
   for (Group& each : groups_) {
     const Mirror& mirror = each.group->mirror();
     if (mirror.disputed(now)) each.quorum_ms = now;
     const uint64_t since = mirror.cut_off_since_ms();
-    if (since != 0 && std::max(since, each.quorum_ms) + kLeaderlessMs <= now &&
-        !upstream_.has_leader()) {
+    const bool unfed = since != 0 && std::max(since, each.quorum_ms) + kLeaderlessMs <= now;
+    if ((unfed && !upstream_.has_leader()) || (refused && mirror.borrowed())) {
       leaderless.push_back(&mirror);
     }
   }
-  bool any = false;
   std::vector<WatchCall*> ended;
   for (WatchCall* call : calls_) {
     if (!call->wants_leader()) continue;
-    any = true;
     if (leaderless.empty() || outlasts_outage(call->client(), upstream_)) continue;
     const auto feeds = [call](const Mirror* each) { return call->sequencer().is_fed_by(*each); };
     if (std::ranges::any_of(leaderless, feeds)) ended.push_back(call);

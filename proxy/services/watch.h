@@ -1,20 +1,21 @@
 // The Watch service. One watch of a mirror feeds all watchers of ranges within it. The other
 // watchers of a client's stream are forwarded, over one upstream stream.
 //
-// A new watcher joins a mirror if the mirror has its range and its start revision. First a probe
+// A new watcher joins a configured mirror that has its range and its start revision. First a probe
 // finds the cluster's revision, so that "from now on" is not before anything the client has seen.
 // With a token, the permission check (authorizer.h) is that probe; as at a member, it is not
 // repeated. See provisional_watch.h for outages, and watch_sequencer.h for order and progress.
 //
-// A client that sends its next request without waiting must not pay a probe for each. Its creations
-// are forwarded, and move to their mirrors as the member accepts them.
+// Watchers of automatic mirrors are forwarded, and move to them as the member accepts them. So are
+// those of a client that sends its next request without waiting, which must not pay a probe for each.
 //
 // A watcher moves to a member, at its current revision, when it falls out of the mirror's window or
 // the mirror is dropped. A forwarded watcher moves to a mirror that can serve it at its next event
 // or refresh. The client notices neither.
 //
 // With "hasleader: true", a stream ends with "etcdserver: no leader" when one of its mirrors has had
-// neither a watch nor a sign of a quorum for three seconds, except early in an outage.
+// neither a watch nor a sign of a quorum for three seconds, except early in an outage. The watch of
+// a borrowed mirror outlasts a lost quorum, so a LeaderWatch stands in for it.
 #pragma once
 
 #include <cstdint>
@@ -29,6 +30,7 @@
 #include "proxy/mirror/reader.h"
 #include "proxy/mirror/watch_group.h"
 #include "proxy/services/authorizer.h"
+#include "proxy/services/leader_watch.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/upstream/upstream.h"
 
@@ -84,6 +86,7 @@ class WatchService final : private mirror::Reader::Listener {
   std::list<WatchCall*> calls_;
   env::Timer progress_timer_;
   env::Timer leader_timer_;
+  LeaderWatch leader_watch_{upstream_};
   env::Timer stop_timer_{reader_.executor(), [this] { end_streams(); }};
   env::Timer refresh_timer_{reader_.executor(), [this] { refresh_positions(); }};
 };

@@ -184,9 +184,16 @@ std::optional<int64_t> WatchSequencer::on_member_created(const WatchCreate& requ
 }
 
 void WatchSequencer::on_member_accepted(const WatchCreate& request) {
+  if (request.filtered()) return;  // a mirror would receive the events that it does not want
   const mirror::KeyRange range{request.key, request.range_end};
-  reader_.mirrors().note_forwarded(mirror::Demand::Use::kWatch, range, reader_.find(range),
+  reader_.mirrors().note_forwarded(mirror::Demand::Use::kWatch, range, 0, reader_.find(range),
                                    call_.metadata(), reader_.executor().now_ms());
+}
+
+void WatchSequencer::on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) {
+  if (!reader_.mirrors().options().by_use || request.filtered()) return;
+  reader_.mirrors().demand.note_events({request.key, request.range_end}, revision, bytes,
+                                       reader_.executor().now_ms());
 }
 
 void WatchSequencer::remove(int64_t id, bool was_queued) {

@@ -159,6 +159,10 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void on_member_answered(std::optional<int64_t> id) override;
   void on_member_accepted(const WatchCreate& request) override;
   void on_member_ended(int64_t id) override { slots_.erase(id); }
+  void on_member_event(std::string_view key, int64_t revision) override {
+    reader_.note_event(key, revision);
+  }
+  void on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) override;
   void on_member_sent(int64_t id, int64_t revision) override;
   void on_member_progress(int64_t revision, std::string_view response, bool requested) override;
   void on_member_ready() override { host_.on_ready(); }

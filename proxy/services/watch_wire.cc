@@ -2,6 +2,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
+#include "etcd/key_value.h"
 #include "etcd/response_header.h"
 #include "etcd/watch_frames.h"
 
@@ -157,22 +158,22 @@ std::string as_history_change(std::string_view response, int64_t watch_id) {
                                        .reason = kAnotherCluster});
 }
 
-int64_t next_revision(std::string_view response) {
-  std::string_view last;
-  ProtoFields fields(response);
-  while (fields.next()) {
-    if (fields.number() == ResponseField::kFragment && fields.boolean()) return 0;
-    if (fields.number() == ResponseField::kEvents) last = fields.bytes();
-  }
-  ProtoFields event(last);
-  while (event.next()) {
-    if (event.number() != etcd::fields::Event::kKv) continue;
-    ProtoFields pair(event.bytes());
-    while (pair.next()) {
-      if (pair.number() == etcd::fields::KeyValue::kModRevision) return pair.int64() + 1;
+int64_t visit_events(std::string_view response,
+                     const std::function<void(std::string_view key, int64_t revision)>& visit) {
+  bool fragment = false;
+  int64_t next = 0;
+  for (ProtoFields fields(response); fields.next();) {
+    if (fields.number() == ResponseField::kFragment) fragment = fields.boolean();
+    if (fields.number() != ResponseField::kEvents) continue;
+    for (ProtoFields event(fields.bytes()); event.next();) {
+      etcd::KeyValue pair;
+      if (event.number() != etcd::fields::Event::kKv) continue;
+      if (!etcd::parse_key_value(event.bytes(), pair)) continue;
+      visit(pair.key, pair.modified);
+      next = pair.modified + 1;
     }
   }
-  return 0;
+  return fragment ? 0 : next;
 }
 
 }  // namespace gatehouse::services

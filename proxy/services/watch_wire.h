@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,8 @@ struct WatchCreate {
   bool progress_notify = false;
   bool fragment = false;
   std::string bytes;  // as sent
+
+  bool filtered() const { return shape.no_put || shape.no_delete; }
 };
 
 struct WatchRequest {
@@ -53,7 +56,9 @@ std::string as_end_of(std::string_view response, int64_t watch_id);
 // The end of a watcher whose history is gone, with the header of `response`. Clients take it for a
 // compaction and list again.
 std::string as_history_change(std::string_view response, int64_t watch_id);
-// After all events of the response; 0: it has none, or others of their last revision follow.
-int64_t next_revision(std::string_view response);
+// Calls `visit` for each event. Returns the revision after them; 0 if there are none, or others of
+// their last revision follow.
+int64_t visit_events(std::string_view response,
+                     const std::function<void(std::string_view key, int64_t revision)>& visit);
 
 }  // namespace gatehouse::services

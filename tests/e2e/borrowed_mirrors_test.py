@@ -6,11 +6,12 @@ import random
 import time
 
 from tests.e2e import support
-from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, fetch
+from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, basic, fetch
 from tests.lib import cluster, seeds
 from tests.lib.cluster import try_ctl, wait_for
 from tests.lib.etcd_rest import b64
 from tests.lib.go_cases import needs_go
+from tests.lib.mirrors import attract
 
 FOR_WATCHES = "--mirror-borrow-for-watches"
 REVOCATION_S = 1.0
@@ -120,6 +121,39 @@ class Borrowed(AuthCase):
             self.assertEqual(watch.receive().revision, elsewhere)
         self.assertEqual(member_watchers(self.admin), 1)
 
+    def test_a_lost_quorum_ends_only_the_watches_that_require_a_leader(self):
+        self.start(flags=[FOR_WATCHES], size=3)
+        lenient = self.coalesced_watches(2)
+        strict = self.as_user("app").watch([("hasleader", "true")])
+        self.assertFalse(strict.create("/app/", "/app0").canceled)
+        wait_for(lambda: metric(self.front, "watchers", source="mirror") == 3, "the third watcher to move")
+        self.admin.as_root("auth/user/changepw", name="app", password=PASSWORD)
+
+        def watchers(member):
+            return support.total(support.metrics(member.health_port, "/metrics"), "etcd_debugging_mvcc_watcher_total")
+
+        wait_for(lambda: sum(map(watchers, self.admin.etcd)) == 1, "one watcher at the members")
+        others = [member for member in self.admin.etcd if watchers(member) == 0]
+        for member in others:
+            member.kill()
+        self.assertIsNone(strict.receive(timeout_s=30))
+        self.assertEqual(strict.stream.error.details(), "etcdserver: no leader")
+        for member in others:
+            member.start()
+        wait_for(lambda: all(member.healthy() for member in self.admin.etcd), "a quorum")
+        revision = self.admin.put("/app/k", "v")
+        self.assertEqual([watch.events(1)[0][1].mod_revision for watch in lenient], [revision] * 2)
+
+    def test_only_a_reader_of_all_keys_sees_the_size_of_a_mirror(self):
+        self.start()
+        self.admin.put("/app/k", "v")
+        self.read_until_cached(self.as_user("app"), "/app/k")
+        (hidden,), (shown,) = (json.loads(fetch(self.front.endpoint, "/debug/mirrors", headers)[1])["items"]
+                               for headers in (None, basic("root")))
+        self.assertEqual((shown["key"], shown["keys"]), ("/app/k", 1))
+        for field in ("key", "keys", "bytes"):
+            self.assertIn("hidden", hidden[field])
+
     def test_a_token_expires_after_its_client_has_left(self):
         self.start("--auth-token-ttl=3")
         self.admin.put("/app/k", "v")
@@ -222,12 +256,23 @@ class Audit(AuthCase):
         def logged():
             client.value("/app/k", serializable=True)
             lines = [json.loads(line) for line in log.read_text().split("\n")[:-1]]
-            return {(line["user"], line["method"], line["result"]) for line in lines
+            return {(line["user"], line["method"], line["result"], line.get("purpose")) for line in lines
                     if "forwarded_for" not in line and any(key["key"] == "/app/k" for key in line.get("keys", ()))}
 
-        expected = {("guest", "KV/Range", "PermissionDenied"), ("app", "KV/Range", "OK"), ("app", "Watch/Watch", "OK"),
-                    ("app", "KV/Txn", "OK")}
+        expected = {("guest", "KV/Range", "PermissionDenied", "mirror"), ("app", "KV/Range", "OK", "mirror"),
+                    ("app", "Watch/Watch", "OK", "mirror"), ("app", "KV/Txn", "OK", "permission check")}
         wait_for(lambda: logged() >= expected, "the mirror's requests in the log")
+
+    def test_the_members_log_a_linearizable_read_of_a_mirrored_key(self):
+        log = self.scratch() / "audit.log"
+        admin = self.users(f"--audit-log={log}", "--audit-log-reads")
+        proxy = self.proxy(admin.etcd.endpoints)
+        client = self.client(proxy.endpoint, admin.login("app"))
+        attract(client, "/app/", "/app0")
+        client.value("/app/once", metadata=[("x-gatehouse-purpose", "forged")])
+        line = json.loads(wait_for(lambda: next((line for line in log.read_text().split("\n")[:-1] if "/app/once" in line), None),
+                                   "the read in the log"))
+        self.assertEqual((line["user"], line["method"], "forwarded_for" in line, line.get("purpose")), ("app", "KV/Range", True, None))
 
 
 if __name__ == "__main__":

@@ -79,8 +79,8 @@ class ByUse(Behind):
         for thread in threads:
             thread.start()
         try:
-            wait_for(lambda: stop.is_set() or metric(proxy, "gatehouse_proxy_mirrors_by_use") == 1, "the mirror")
-            self.assertEqual(mirrors(proxy)["/hot/"]["made_for"], "reads")
+            wait_for(lambda: stop.is_set() or metric(proxy, "gatehouse_proxy_mirrors_by_use") == len(keys), "the mirrors")
+            self.assertEqual({name: item["made_for"] for name, item in mirrors(proxy).items()}, dict.fromkeys(keys, "reads"))
             hits = metric(proxy, "etcd_grpc_proxy_cache_hits_total")
             wait_for(lambda: stop.is_set() or metric(proxy, "etcd_grpc_proxy_cache_hits_total") > hits + 2000, "answers from it")
         finally:
@@ -88,9 +88,9 @@ class ByUse(Behind):
             for thread in threads:
                 thread.join()
         self.assertEqual(wrong, [])
-        self.assertGreater(mirrors(proxy)["/hot/"]["reads"], 2000)
+        self.assertGreater(sum(item["reads"] for item in mirrors(proxy).values()), 2000)
         wait_for(lambda: metric(proxy, "gatehouse_proxy_mirrors_by_use") == 0, "its end")
-        self.assertEqual(metric(proxy, "gatehouse_proxy_mirrors_dropped_total", reason="idle"), 1)
+        self.assertEqual(metric(proxy, "gatehouse_proxy_mirrors_dropped_total", reason="idle"), len(keys))
         self.assertEqual(self.client(proxy.endpoint).value("/hot/0"), str(settled["/hot/0"]).encode())
 
     def test_many_watchers_are_one_at_the_member(self):
@@ -123,18 +123,18 @@ class ByUse(Behind):
                 self.direct.put(f"{name}{i}", "x" * 10_000)
 
         def use(name, times):
-            for i in range(times):
-                client.value(f"{name}{i % 60}", serializable=True)
+            for _ in range(times):
+                client.range(name, name[:-1] + "0", serializable=True)
 
         def held(name):
             return mirrors(proxy).get(name, {}).get("state") == "serving"
 
         # 0.6 of the 1 MiB that there is for such.
-        wait_for(lambda: use("/a/", 50) or held("/a/"), "the first")
+        wait_for(lambda: use("/a/", 5) or held("/a/"), "the first")
         wait_for(lambda: (first := mirrors(proxy)["/a/"])["used_ms_ago"] > 1500 and first["reads_a_second"] < 10, "its rate to decay")
-        wait_for(lambda: use("/b/", 500) or (held("/b/") and not held("/a/")), "the second in its place")
+        wait_for(lambda: use("/b/", 50) or (held("/b/") and not held("/a/")), "the second in its place")
         self.assertEqual(mirrors(proxy)["/a/"]["because"], "room")
-        wait_for(lambda: use("/big/", 50) or mirrors(proxy).get("/big/", {}).get("because") == "large", "the one that is too large")
+        wait_for(lambda: use("/big/", 2) or mirrors(proxy).get("/big/", {}).get("because") == "large", "the one that is too large")
         self.assertTrue(held("/b/"))
         self.assertEqual(client.value("/big/7", serializable=True), b"x" * 10_000)
 

@@ -21,12 +21,15 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 constexpr uint64_t kMaxStaleMs = 5'000;
+constexpr mirror::Condition kServing{mirror::Contents::kProven, mirror::Audience::kAnyone,
+                                     mirror::Supply::kWatch};
 
 class ConnectionTest : public ::testing::Test {
  protected:
   ConnectionTest() {
     mirror().store.reset(tree_of({{"/skydns/local/db/x1", R"({"host":"10.0.0.1"})"}}), 5);
-    mirror().set_state(mirror::State::kServing);
+    mirror().clear_suspicions(mirror().suspicions());
+    mirror().set_condition(kServing, executor_.now_ms());
     mirror().confirm(5, executor_.now_ms());
   }
   mirror::Mirror& mirror() { return **mirrors_.list()->begin(); }
@@ -76,13 +79,14 @@ class ConnectionTest : public ::testing::Test {
 
 TEST_F(ConnectionTest, OnlyAMirrorThatServesIsRead) {
   EXPECT_EQ(rcode("db.local"), 0);
-  for (const mirror::State state :
-       {mirror::State::kLoading, mirror::State::kDenied, mirror::State::kTooLarge}) {
-    mirror().set_state(state);
-    EXPECT_EQ(rcode("db.local"), 2) << mirror::state_name(state);
+  for (const mirror::Condition condition : {mirror::Condition(),
+                                            {mirror::Contents::kProven, mirror::Audience::kDenied},
+                                            {mirror::Contents::kTooLarge}}) {
+    mirror().set_condition(condition, executor_.now_ms());
+    EXPECT_EQ(rcode("db.local"), 2) << mirror::state_name(condition.state());
     EXPECT_EQ(rcode("example.com"), 5);
   }
-  mirror().set_state(mirror::State::kServing);
+  mirror().set_condition(kServing, executor_.now_ms());
   executor_.advance(kMaxStaleMs);
   EXPECT_EQ(rcode("db.local"), 0);
   executor_.advance(1);

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <random>
 #include <string>
 #include <vector>
@@ -12,80 +13,76 @@
 namespace gatehouse::mirror {
 namespace {
 
-using Candidates = std::vector<Census::Candidate>;
-
 const std::string kFromKey(1, '\0');
+
+// The first report within a thousand responses, with "*" after a prefix.
+std::string first_report(Census& census, const std::function<std::string(int)>& key, size_t bytes) {
+  for (int i = 0; i < 1000; ++i) {
+    if (const auto found = census.count({key(i), ""}, bytes, 0)) {
+      return found->extent.prefix + (found->extent.one_key ? " " : "* ") +
+             std::to_string(found->bytes);
+    }
+  }
+  return "none";
+}
 
 TEST(Census, SiblingsAreOneCandidateAndOneHotKeyIsAnother) {
   Census census;
-  for (int i = 0; i < 100; ++i) {
-    census.count_read({"/many/" + std::to_string(i % 50), ""});
-    census.count_read({"/few/" + std::to_string(i % 4 == 0 ? i : 0), ""});
-    census.count_read({"top", ""});
-  }
-  const Candidates found = census.candidates(100, 1);
-  ASSERT_EQ(found.size(), 3u);
-  for (const Census::Candidate& one : found) {
-    EXPECT_EQ(one.count, 100);
-    EXPECT_FALSE(one.watched);
-    const std::string key = one.directory == "/few/" ? "/few/0" : one.directory == "" ? "top" : "";
-    EXPECT_EQ(one.key, key) << one.directory;
-  }
-  census.forget("/few/");
-  EXPECT_EQ(census.candidates(100, 1).size(), 2u);
+  const auto many = [](int i) { return "/many/" + std::to_string(i % 50); };
+  EXPECT_EQ(first_report(census, many, 128), "/many/* 16384");
+  EXPECT_EQ(first_report(census, many, 128), "none");  // within the same second
+  const auto few = [](int i) { return "/few/" + std::to_string(i % 4 == 3 ? i : 0); };
+  EXPECT_EQ(first_report(census, few, 128), "/few/0 16384");
+  census.forget({"/many/", "/many0"});
+  EXPECT_EQ(first_report(census, many, 100'000), "/many/* 800000");
 }
 
-TEST(Census, ListsAreOfTheirPrefix) {
+TEST(Census, OnlyRepeatedEventsCount) {
   Census census;
-  for (int i = 0; i < 10; ++i) {
-    census.count_read({"/a/", "/a0"});
-    census.count_read({"/a/k", ""});
-    census.count_watcher({"/w/", "/w0"});
+  for (int64_t revision = 1; revision < 100; ++revision) {
+    EXPECT_FALSE(census.count({"/w/", "/w0"}, 10'000, 0, revision));
   }
-  const Candidates found = census.candidates(20, 10);
-  ASSERT_EQ(found.size(), 2u);
-  EXPECT_EQ(found[0].directory, "/a/");
-  EXPECT_EQ(found[0].key, "");
-  EXPECT_EQ(found[1].directory, "/w/");
-  EXPECT_TRUE(found[1].watched);
+  for (int i = 1; i < Census::kMinCount; ++i)
+    EXPECT_FALSE(census.count({"/w/", "/w0"}, 10'000, 0, 99));
+  const auto found = census.count({"/w/", "/w0"}, 10'000, 0, 99);
+  ASSERT_TRUE(found);
+  EXPECT_EQ(found->extent, Extent{"/w/"});
+  EXPECT_EQ(found->bytes, 80'000U);
 }
 
 TEST(Census, WhatIsHotIsFoundAmongAnyNumberOfOthers) {
   constexpr uint32_t kSeed = 20261217;
   std::mt19937 random(kSeed);
   Census census;
-  for (int period = 0; period < 12; ++period) {
+  for (uint64_t period = 0; period < 12; ++period) {
+    std::vector<Extent> found;
     for (int i = 0; i < 20'000; ++i) {
       const uint32_t one = random();
       // One read in a hundred; all others are of a directory of their own.
-      census.count_read({one % 100 == 0 ? "/hot/k" : "/" + std::to_string(one) + "/k", ""});
+      const bool hot = one % 100 == 0;
+      const auto report = census.count({hot ? "/hot/k" : "/" + std::to_string(one) + "/k", ""},
+                                       hot ? 200 : 20'000, period * Census::kReportMs);
+      if (report) found.push_back(report->extent);
     }
-    const Candidates found = census.candidates(100, 100);
-    ASSERT_EQ(found.size(), 1u) << period;
-    EXPECT_EQ(found[0].directory, "/hot/");
-    EXPECT_EQ(found[0].key, "/hot/k");
+    ASSERT_EQ(found, std::vector{(Extent{"/hot/k", true})}) << period;
     census.fade();
   }
-  for (int i = 0; i < 8; ++i) census.fade();
-  EXPECT_TRUE(census.candidates(1, 1).empty());
 }
 
-TEST(Census, WatchersAreRememberedForLonger) {
+TEST(Census, EvidenceFades) {
   Census census;
-  for (int i = 0; i < 3; ++i) {
-    census.count_watcher({"/w/k", ""});
-    for (int period = 0; period < 2; ++period) census.fade();
-  }
-  const Candidates found = census.candidates(100, 2.5);
-  ASSERT_EQ(found.size(), 1u);
-  EXPECT_EQ(found[0].key, "/w/k");
+  const auto key = [](int i) { return "/d/" + std::to_string(i); };
+  for (int i = 0; i < 7; ++i) census.count({key(i), ""}, 100'000, 0);
+  for (int i = 0; i < 300; ++i) census.fade();
+  EXPECT_EQ(first_report(census, key, 128), "/d/* 16384");
 }
 
 TEST(Census, WhatIsNoRangeIsNotCounted) {
   Census census;
-  census.count_read({"b", "a"});
-  census.count_read({std::string(Census::kMaxKeyBytes + 1, 'k'), ""});
-  EXPECT_TRUE(census.candidates(0, 0).empty());
+  for (int i = 0; i < 100; ++i) {
+    EXPECT_FALSE(census.count({"b", "a"}, 100'000, 0));
+    EXPECT_FALSE(census.count({std::string(Census::kMaxKeyBytes + 1, 'k'), ""}, 100'000, 0));
+  }
 }
 
 TEST(Census, TheDirectoryHasTheRange) {

@@ -27,7 +27,9 @@ TEST(MirrorList, FindsTheSmallestThatServes) {
       const bool one_key = !prefix.empty() && random() % 3 == 0;
       if (!extents.emplace(prefix, one_key).second) continue;
       mirrors.push_back(std::make_shared<Mirror>(Extent{prefix, one_key}));
-      if (random() % 2 == 0) mirrors.back()->set_state(State::kServing);
+      mirrors.back()->clear_suspicions(mirrors.back()->suspicions());
+      if (random() % 2 == 0)
+        mirrors.back()->set_condition({Contents::kProven, Audience::kAnyone}, 1);
     }
     const MirrorList list(mirrors);
     for (int i = 0; i < 200; ++i) {
@@ -62,11 +64,9 @@ TEST(Mirror, AWriteIsAwaitedWhileTheMembersCanTellOfIt) {
   EXPECT_EQ(mirror.written(kLater), 0) << "it was none to the range";
 
   mirror.set_version(version_number("3.7.1"));
-  mirror.set_cut_off(kNow);
-  EXPECT_EQ(mirror.written(kLater - 1), 7);
-  EXPECT_EQ(mirror.written(kLater), 0) << "reads go on while no member answers";
+  EXPECT_TRUE(mirror.awaits_change(kLater - 1));
+  EXPECT_FALSE(mirror.awaits_change(kLater)) << "reads go on while no member answers";
 
-  mirror.set_cut_off(0);
   mirror.mark_revisions();
   mirror.settle_revisions(0);
   EXPECT_EQ(mirror.written(kNow), 0);
@@ -89,7 +89,7 @@ TEST(Mirrors, WhatOneMayHaveIsWhatTheOthersLeave) {
   EXPECT_EQ(mirrors.room_for(configured), 4u << 20);
   const auto candidates_after_two_reads = [&](Mirror* found) {
     for (int i = 0; i < 2; ++i)
-      mirrors.note_forwarded(Demand::Use::kRead, {"/a/k", ""}, found, {}, 0);
+      mirrors.note_forwarded(Demand::Use::kRead, {"/a/k", ""}, 0, found, {}, 0);
     return mirrors.demand.take().size();
   };
   EXPECT_EQ(candidates_after_two_reads(&configured), 0U);

@@ -438,7 +438,7 @@ TEST_F(OneWatcherTest, AMirrorThatGrowsTooLargeGivesTheWatcherBackWithItsPositio
   client.open = false;
   put("w");
   publish();
-  mirror.set_state(State::kTooLarge);
+  mirror.set_condition({Contents::kTooLarge}, 1);
   mirror.store.reset(Tree(), 0);
   group.on_changed();
   EXPECT_EQ(client.out, (Left{{0, 2}}));

@@ -78,7 +78,7 @@ struct Automatic : ::testing::Test {
     }
     // Per second: the revision, progress, and the token's permissions.
     EXPECT_LE(requests() - before, 6 * (token.empty() ? 2 : 4));
-    EXPECT_EQ(member.watchers(), 50U);
+    EXPECT_EQ(member.watchers(), 200U);
   }
 
   std::map<std::string, std::vector<std::string>> grants{
@@ -134,7 +134,7 @@ TEST_F(Automatic, OneWatcherDoesNotKeepAHotDirectory) {
   rig.sim.advance(30'000);
   EXPECT_EQ(read("", "/app/", "/app0"), "cached v");
   for (int i = 0; i < 400; ++i) {
-    member.put("/app/x", "steady");
+    member.put("/app/x", std::string(200, 'v'));
     rig.sim.advance(200);
   }
   EXPECT_EQ(third_read("", "/app/", "/app0"), "v");
@@ -262,7 +262,7 @@ TEST_F(BorrowingForWatches, WritesToANeighborDoNotEndWatchesWhoseTokenHasExpired
   EXPECT_EQ(proxy->metrics.mirror_watchers.value(), 3);
   grants.erase("alice");
   for (int i = 0; i < 600; ++i) {
-    member.put("/app/other", "v");
+    member.put("/app/other", std::string(200, 'v'));
     rig.sim.advance(25);
   }
   EXPECT_EQ(proxy->metrics.dropped.with({"hot"}).value(), 1U);
@@ -270,6 +270,38 @@ TEST_F(BorrowingForWatches, WritesToANeighborDoNotEndWatchesWhoseTokenHasExpired
   const int64_t revision = member.put("/app/0", "v");
   rig.sim.advance(10);
   EXPECT_EQ(client.told(), "0@" + std::to_string(revision) + " ");
+}
+
+TEST_F(BorrowingForWatches, FilteredWatchersStayAtTheMember) {
+  enable_authentication();
+  member.put("/app/k", "v");
+  testing::WatchClient client(rig, *proxy, as("alice"));
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key("/app/k");
+  request.mutable_create_request()->add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
+  for (int i = 0; i < 3; ++i) client.send(request);
+  rig.sim.advance(3000);
+  EXPECT_EQ(proxy->metrics.made.with({"watchers"}).value(), 0U);
+  EXPECT_EQ(third_read("bob", "/app/k"), "cached v");
+  rig.sim.advance(3000);
+  EXPECT_EQ(proxy->metrics.mirror_watchers.value(), 0);
+}
+
+TEST_F(BorrowingForWatches, ALostQuorumEndsOnlyTheWatchesThatRequireALeader) {
+  enable_authentication();
+  member.put("/app/k", "v");
+  testing::WatchClient lenient(rig, *proxy, as("alice"));
+  testing::WatchClient strict(rig, *proxy, {.metadata = {{"token", "bob"}, {"hasleader", "true"}}});
+  for (testing::WatchClient* client : {&lenient, &strict}) client->create("/app/k");
+  rig.sim.advance(10'000);
+  ASSERT_EQ(proxy->metrics.mirror_watchers.value(), 2);
+  grants.clear();
+  member.lose_leader();
+  rig.sim.advance(7000);
+  EXPECT_EQ(strict.recorder.status(), "Unavailable: etcdserver: no leader");
+  const int64_t revision = member.put("/app/k", "new");
+  rig.sim.advance(10);
+  EXPECT_EQ(lenient.told(), "0@" + std::to_string(revision) + " ");
 }
 
 TEST_F(BorrowingForWatches, ARevokedWatcherDoesNotResumeWithAnothersToken) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/prefix.h"
 #include "tests/proxy/services/fake_member.h"
 #include "tests/proxy/services/small_proxy.h"
 #include "tests/proxy/services/watch_client.h"
@@ -26,6 +27,8 @@ using testing::kMember;
 using testing::SmallProxy;
 using testing::WatchClient;
 
+constexpr int kReads = 100;
+
 struct ByUse : ::testing::Test {
   explicit ByUse(mirror::MirrorsOptions options = {.max_bytes = 8 << 20, .by_use = true}) {
     member.add_to(rig.host(kMember).server);
@@ -41,7 +44,7 @@ struct ByUse : ::testing::Test {
 
   // So often that it is worth a mirror, and then a moment for that.
   void read_much(const std::string& key, const std::string& end = "") {
-    for (int i = 0; i < Keeper::kReads; ++i) read(key, end);
+    for (int i = 0; i < kReads; ++i) read(key, end);
     rig.sim.advance(Keeper::kLookMs + 10);
   }
 
@@ -66,10 +69,13 @@ struct ByUse : ::testing::Test {
 
 TEST_F(ByUse, WhatIsReadOftenIsReadHere) {
   for (int i = 0; i < 20; ++i) member.put("/a/" + std::to_string(i), "old");
-  for (int i = 0; i < Keeper::kReads; ++i) read("/a/" + std::to_string(i % 20));
-  EXPECT_EQ(member.reads, 20 + 3 + 3);  // each key, three repetitions, and their lists
-  rig.sim.advance(Keeper::kLookMs + 10);
+  for (int i = 0; i < kReads; ++i) read("/a/" + std::to_string(i % 20));
+  EXPECT_EQ(member.reads, 3 * 20);  // each key twice, and its list
+  EXPECT_EQ(mirrored().size(), 20U);
+  read_much("/a/", "/a0");
+  rig.sim.advance(Keeper::kLookMs);
   EXPECT_EQ(mirrored(), Names{"/a/*"});
+  EXPECT_EQ(dropped("within"), 20);
   const int reads = member.reads;
   for (int i = 0; i < 20; ++i) EXPECT_EQ(read("/a/" + std::to_string(i)).kvs(0).value(), "old");
   EXPECT_EQ(read("/a/", "/a0").count(), 20);
@@ -87,12 +93,17 @@ TEST_F(ByUse, OneHotKeyAmongManyIsMirroredAlone) {
   read_much("/many/7");
   EXPECT_EQ(mirrored(), Names{"/many/7"});
   EXPECT_LT(member.pairs_sent, 200);
-  // The third of one directory is the directory; those within go.
   read_much("/many/8");
   read_much("/many/9");
-  rig.sim.advance(2 * Keeper::kLookMs);
+  EXPECT_EQ(mirrored(), (Names{"/many/7", "/many/8", "/many/9"}));
+  // The directory follows once its forwarded reads have cost twice its size.
+  const int64_t sent = member.pairs_sent;
+  for (int i = 0; i < 4000; ++i) {
+    read("/many/" + std::to_string(i % 2000));
+    rig.sim.advance(2);
+  }
   EXPECT_EQ(mirrored(), Names{"/many/*"});
-  EXPECT_EQ(dropped("within"), 2);
+  EXPECT_LT(member.pairs_sent - sent, 4000);
 }
 
 TEST_F(ByUse, WhatNobodyReadsAnyMoreIsDropped) {
@@ -116,12 +127,12 @@ TEST_F(ByUse, WhatIsTooLargePassesThroughAndIsNotReadToItsEnd) {
   for (int i = 0; i < 3000; ++i) member.put("/big/" + std::to_string(i), std::string(1000, 'v'));
   const int64_t sent = member.pairs_sent;
   for (int round = 0; round < 5; ++round) {
-    for (int i = 0; i < Keeper::kReads; ++i) read("/big/" + std::to_string(round * 100 + i));
+    for (int i = 0; i < kReads; ++i) read("/big/" + std::to_string(round * 100 + i));
     rig.sim.advance(Keeper::kLookMs + 10);
     EXPECT_EQ(mirrored(), Names{});
   }
-  EXPECT_EQ(dropped("large"), 1);
-  EXPECT_LT(member.pairs_sent - sent, 5 * Keeper::kReads + 2 * 500);
+  EXPECT_GE(dropped("large"), 1);
+  EXPECT_LT(member.pairs_sent - sent, 5 * kReads + 10);
 }
 
 TEST_F(ByUse, TheLeastUsedGoesWhereThereIsNoRoom) {
@@ -132,14 +143,15 @@ TEST_F(ByUse, TheLeastUsedGoesWhereThereIsNoRoom) {
     for (int i = 0; i < times; ++i) read(directory + std::to_string(i % 80));
   };
   for (const char* directory : {"/a/", "/b/"}) {
-    use(directory, Keeper::kReads);
+    for (int i = 0; i < 2; ++i) read(directory, prefix_end(directory));
+    use(directory, kReads);
     rig.sim.advance(Keeper::kLookMs + 10);
   }
   ASSERT_EQ(mirrored(), (Names{"/a/*", "/b/*"}));  // 1.6 of 2 MiB
   int64_t evicted = 0;
   for (int second = 1; second <= 10; ++second) {
     use("/a/", 500);
-    use("/b/", 5);
+    read("/b/", "/b0");
     use("/c/", 100);
     rig.sim.advance(Keeper::kLookMs);
     if (second < 5) continue;
@@ -180,6 +192,7 @@ TEST_F(ByUse, MembersThatTellNoProgressAreLeftAlone) {
 TEST_F(ByUse, MembersThatDoNotStreamRangesGetNoStreamsFromThis) {
   etcdserverpb::RangeRequest request;
   request.set_key("/a/k");
+  request.set_serializable(true);
   const auto stream = [&] {
     Recorder recorder;
     recorder.call = proxy->target.start("/etcdserverpb.KV/RangeStream", {}, recorder);
@@ -207,7 +220,7 @@ TEST_F(ByUse, MembersThatDoNotStreamRangesGetNoStreamsFromThis) {
 // listed before and became known after it.
 TEST_F(ByUse, ANewMirrorIsNotOlderThanWhatWasSeenBefore) {
   member.put("/a/k", "v");
-  for (int i = 0; i < Keeper::kReads; ++i) read("/a/k");
+  for (int i = 0; i < kReads; ++i) read("/a/k");
   const int64_t seen = member.put("/elsewhere", "v");
   EXPECT_EQ(read("/other").header().revision(), seen);
   for (int i = 0; i < 200; ++i) {
@@ -247,7 +260,7 @@ TEST_F(ByUse, ManyWatchersOfAKeyBecomeOneAtTheMember) {
   proxy->keeper.reset();
   const auto list = proxy->mirrors.list();
   const std::string meanwhile = std::to_string(member.put("/w/k", "unseen"));
-  (*list->begin())->set_state(mirror::State::kLoading);
+  (*list->begin())->set_condition({}, rig.sim.now_ms());
   proxy->mirrors.remove(**list->begin());
   rig.sim.run_until_idle();
   EXPECT_EQ(member.watchers(), 13u);

@@ -13,6 +13,7 @@
 
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
+#include "etcd/errors.h"
 #include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
 #include "proxy/mirror/tree.h"
@@ -22,16 +23,8 @@ namespace gatehouse::services::testing {
 class FakeMember {
  public:
   void add_to(rpc::Server& server) {
-    rpc::add_unary<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>(
-        server, "etcdserverpb.KV", "Range",
-        [this](rpc::ServerCall& call, const etcdserverpb::RangeRequest& request,
-               etcdserverpb::RangeResponse& response) {
-          if (denies) return invalid_argument("etcdserver: user name is empty");
-          GATEHOUSE_RETURN_IF_ERROR(
-              authorize(call.metadata(), {request.key(), request.range_end()}));
-          range(request, response);
-          return Status();
-        });
+    server.add({"etcdserverpb.KV", "Range", rpc::MethodKind::kUnary},
+               [this](rpc::ServerCall& call) { return std::make_unique<Read>(call, *this); });
     // Only the proxy's permission checks, which have no operation in the branch that is taken.
     rpc::add_unary<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
         server, "etcdserverpb.KV", "Txn",
@@ -47,10 +40,11 @@ class FakeMember {
         });
     rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
         server, "etcdserverpb.Maintenance", "Status",
-        [this](rpc::ServerCall&, const etcdserverpb::StatusRequest&,
+        [this](rpc::ServerCall& call, const etcdserverpb::StatusRequest&,
                etcdserverpb::StatusResponse& response) {
+          if (!status_metadata.empty()) call.send_initial_metadata(status_metadata);
           set_header(response.mutable_header());
-          response.set_leader(1);
+          response.set_leader(has_leader_ ? 1 : 0);
           response.set_version(version);
           return Status();
         });
@@ -72,6 +66,22 @@ class FakeMember {
     return revision;
   }
 
+  // The end of a progress interval.
+  void notify_idle_watchers() {
+    for (Stream* stream : streams_) stream->notify_idle_watchers();
+  }
+  void delay_stream_of(const std::string& key, uint64_t ms) {
+    for (Stream* stream : streams_) {
+      for (const auto& [id, watcher] : stream->watchers) {
+        if (watcher.key == key) stream->own_delay_ms = ms;
+      }
+    }
+  }
+  void lose_leader() {
+    has_leader_ = false;
+    for (Stream* stream : std::set(streams_)) stream->end_if_leaderless();
+  }
+
   // Watchers of all streams, the feeds' included.
   size_t watchers() const {
     size_t sum = 0;
@@ -87,10 +97,14 @@ class FakeMember {
   std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
       [](const rpc::Metadata&, const mirror::KeyRange&) { return Status(); };
   rpc::Metadata watch_metadata;  // the initial metadata of new streams
+  rpc::Metadata status_metadata;
   int transactions = 0;
   // Of the responses on streams of forwarded watchers, and on those of mirrors.
   uint64_t watch_delay_ms = 0;
   uint64_t feed_delay_ms = 0;
+  uint64_t read_delay_ms = 0;  // between reading and responding
+  uint64_t linearizable_delay_ms = 0;
+  size_t payload_bytes = 0;  // of the pairs in all responses and events
   int reads = 0;  // that asked for pairs
   int revisions_asked = 0;
   int progress_requests = 0;
@@ -103,6 +117,46 @@ class FakeMember {
   size_t renewal_streams = 0;
 
  private:
+  bool lacks_required_leader(const rpc::ServerCall& call) const {
+    return !has_leader_ && rpc::find(call.metadata(), "hasleader") == "true";
+  }
+
+  class Read final : public rpc::ServerHandler {
+   public:
+    Read(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {}
+
+    void on_message(std::string_view bytes) override {
+      CHECK(rpc::parse_message(bytes, request_).ok());
+    }
+    void on_half_close() override {
+      if (member_.denies) return call_.finish(etcd::errors::kUserEmpty.status());
+      if (member_.lacks_required_leader(call_) ||
+          (!member_.has_leader_ && !request_.serializable())) {
+        return call_.finish(etcd::errors::kNoLeader.status());
+      }
+      const Status allowed =
+          member_.authorize(call_.metadata(), {request_.key(), request_.range_end()});
+      if (!allowed.ok()) return call_.finish(allowed);
+      member_.range(request_, response_);
+      const uint64_t delay_ms =
+          member_.read_delay_ms + (request_.serializable() ? 0 : member_.linearizable_delay_ms);
+      delay_ms == 0 ? respond() : timer_.arm(delay_ms);
+    }
+    void on_cancel(const Status&) override { timer_.cancel(); }
+
+   private:
+    void respond() {
+      rpc::send_message(call_, response_);
+      call_.finish(Status());
+    }
+
+    rpc::ServerCall& call_;
+    FakeMember& member_;
+    etcdserverpb::RangeRequest request_;
+    etcdserverpb::RangeResponse response_;
+    env::Timer timer_{call_.executor(), [this] { respond(); }};
+  };
+
   class Renewals final : public rpc::ServerHandler {
    public:
     Renewals(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {
@@ -142,6 +196,8 @@ class FakeMember {
     std::string end;
     int64_t next;
     int64_t start;
+    bool filtered;
+    bool idle = true;
     mirror::KeyRange range() const { return {key, end}; }
   };
 
@@ -150,6 +206,7 @@ class FakeMember {
     Stream(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {
       member_.streams_.insert(this);
       if (!member_.watch_metadata.empty()) call.send_initial_metadata(member_.watch_metadata);
+      if (member_.lacks_required_leader(call_)) leader_timer_.arm(0);
     }
     ~Stream() override { member_.streams_.erase(this); }
 
@@ -183,7 +240,8 @@ class FakeMember {
         } else {
           const int64_t from =
               create.start_revision() > 0 ? create.start_revision() : member_.revision + 1;
-          watchers[id] = {create.key(), create.range_end(), from, create.start_revision()};
+          watchers[id] = {create.key(), create.range_end(), from, create.start_revision(),
+                          create.filters_size() == 2};
           forwarded_ = rpc::find(call_.metadata(), usage::kForwardedFor).has_value();
           if (chooses) next_id_ = id + 1;
           member_.last_watch_start = from;
@@ -203,6 +261,21 @@ class FakeMember {
     void on_cancel(const Status&) override {
       watchers.clear();
       delay_timer_.cancel();
+      leader_timer_.cancel();
+    }
+
+    void end_if_leaderless() {
+      if (!member_.lacks_required_leader(call_)) return;
+      on_cancel({});
+      call_.finish(etcd::errors::kNoLeader.status());
+    }
+    void notify_idle_watchers() {
+      for (auto& [id, watcher] : watchers) {
+        etcdserverpb::WatchResponse answer;
+        member_.set_header(answer.mutable_header());
+        answer.set_watch_id(id);
+        if (std::exchange(watcher.idle, true)) send(answer);
+      }
     }
 
     void catch_up() {
@@ -211,8 +284,11 @@ class FakeMember {
         member_.set_header(answer.mutable_header());
         answer.set_watch_id(id);
         for (const mvccpb::Event& event : member_.history_) {
-          if (event.kv().mod_revision() < watcher.next) continue;
-          if (watcher.range().contains(event.kv().key())) *answer.add_events() = event;
+          if (event.kv().mod_revision() < watcher.next || watcher.filtered) continue;
+          if (!watcher.range().contains(event.kv().key())) continue;
+          *answer.add_events() = event;
+          member_.payload_bytes += event.kv().ByteSizeLong();
+          watcher.idle = false;
         }
         watcher.next = std::max(watcher.next, member_.revision + 1);
         if (answer.events_size() > 0) send(answer);
@@ -220,10 +296,12 @@ class FakeMember {
     }
 
     std::map<int64_t, Watcher> watchers;
+    uint64_t own_delay_ms = 0;
 
    private:
     void send(const etcdserverpb::WatchResponse& response) {
-      const uint64_t delay_ms = forwarded_ ? member_.watch_delay_ms : member_.feed_delay_ms;
+      const uint64_t delay_ms =
+          own_delay_ms + (forwarded_ ? member_.watch_delay_ms : member_.feed_delay_ms);
       if (member_.ignores_watch_ids && response.created()) {
         delayed_.emplace_front(call_.executor().now_ms() + 1, response);
         return send_due();
@@ -246,6 +324,7 @@ class FakeMember {
     int64_t next_id_ = 0;
     std::deque<std::pair<uint64_t, etcdserverpb::WatchResponse>> delayed_;
     env::Timer delay_timer_{call_.executor(), [this] { send_due(); }};
+    env::Timer leader_timer_{call_.executor(), [this] { end_if_leaderless(); }};
   };
 
   void set_header(etcdserverpb::ResponseHeader* header) const {
@@ -259,13 +338,22 @@ class FakeMember {
     set_header(response.mutable_header());
     ++(request.count_only() ? revisions_asked : reads);
     const mirror::KeyRange range{request.key(), request.range_end()};
-    for (const auto& [key, pair] : pairs_) {
+    const bool past =
+        request.revision() > 0 && request.revision() < revision && !request.count_only();
+    std::map<std::string, mvccpb::KeyValue> earlier;
+    for (size_t i = 0; past && i < history_.size(); ++i) {
+      const mvccpb::KeyValue& pair = history_[i].kv();
+      if (pair.mod_revision() <= request.revision() && range.contains(pair.key()))
+        earlier[pair.key()] = pair;
+    }
+    for (const auto& [key, pair] : past ? earlier : pairs_) {
       if (!range.contains(key)) continue;
       response.set_count(response.count() + 1);
       if (request.count_only()) continue;
       if (request.limit() == 0 || response.kvs_size() < request.limit()) {
         *response.add_kvs() = pair;
         ++pairs_sent;
+        payload_bytes += pair.ByteSizeLong();
       } else {
         response.set_more(true);
       }
@@ -280,6 +368,7 @@ class FakeMember {
     for (Stream* stream : streams_) stream->catch_up();
   }
 
+  bool has_leader_ = true;
   std::map<std::string, mvccpb::KeyValue> pairs_;
   std::vector<mvccpb::Event> history_;
   std::set<Stream*> streams_;

@@ -47,7 +47,8 @@ class GuardedRead : public ::testing::Test {
     tree.put(pair_of("public", 5));
     mirror_.store.reset(std::move(tree), 5);
     mirror_.set_version(3'007'001);
-    mirror_.set_state(mirror::State::kGuarded);
+    mirror_.set_condition(
+        {mirror::Contents::kProven, mirror::Audience::kAuthorized, mirror::Supply::kWatch}, 1);
   }
 
   void read(Recorder& recorder, const rpc::Metadata& metadata) {

@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "etcd/errors.h"
+#include "etcd/history.h"
+#include "etcd/history_metadata.h"
 #include "proxy/services/watch_sequencer.h"
 #include "tests/common/seed.h"
 #include "tests/proxy/services/distant_member.h"
@@ -68,6 +70,16 @@ TEST_F(RoundTrips, TheRenewalsOfOneStreamOverlapAtAFollower) {
   member.renewal_ms = kRoundTripMs;
   const Recorder& ours = stream(*proxied, client::kLeaseKeepAlive.path, many(1000, renewal));
   EXPECT_EQ(round_trips(ours, 1000), 1 + KeepAlives::kRenewalsPerStream);
+}
+
+TEST_F(RoundTrips, AGatehouseMemberGetsTheRenewalsOnOneStream) {
+  member.status_metadata = {{std::string(etcd::kHistoryKey), etcd::encode_history({.id = 7})},
+                            {std::string(etcd::kHasLeaderKey), "true"}};
+  rig.sim.advance(5000);
+  member.renewal_ms = 10;
+  stream(*proxied, client::kLeaseKeepAlive.path, many(1000, renewal));
+  rig.sim.advance(kRoundTripMs);
+  EXPECT_EQ(member.renewal_streams, 1U);
 }
 
 TEST_F(RoundTrips, ExtraRenewalStreamsAreFewAndEndWithTheBurst) {
@@ -156,7 +168,7 @@ TEST_F(RoundTrips, ANewWatcherDoesNotWaitForItsMirror) {
   rig.sim.advance(2000);
   ASSERT_EQ(ours.messages.size(), 2U);
   EXPECT_EQ(ours.messages[1].find("before"), std::string::npos);
-  EXPECT_EQ(next_revision(ours.messages[1]), revision + 1);
+  EXPECT_EQ(visit_events(ours.messages[1], [](std::string_view, int64_t) {}), revision + 1);
 }
 
 TEST_F(RoundTrips, ProgressRequests) {
