@@ -1,4 +1,4 @@
-"""The cases of comparison_test.py: fixed ones for known faults, drawn ones, and the failures that are expected."""
+"""The cases of comparison_test.py: fixed ones for known faults, and drawn ones."""
 
 import dataclasses
 import itertools
@@ -7,7 +7,7 @@ import typing
 from collections.abc import Iterator, Sequence
 
 from tests.clients.outages import OUTAGES
-from tests.clients.workloads import WORKLOADS, Case, Problem
+from tests.clients.workloads import WORKLOADS, Case
 from tests.lib import cluster
 
 DELAYS_MS = (0, 20, 100)
@@ -17,7 +17,7 @@ CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fau
            "users": ("no", "yes", "jwt"), "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
 
 # Each of these has found a fault.
-REGRESSIONS = {
+FIXED = {
     "D1-renewals": Case("keep-alive", 400, delay_ms=20, ttl_s=10),
     "D2-rest-renewals": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10),
     "D2-rest-renewals-etcd": Case("rest-keep-alive", 300, 300, peer_ms=100, endpoints="followers", ttl_s=10,
@@ -31,28 +31,11 @@ REGRESSIONS = {
     "C2-reset": Case("watch-rewritten", 20, fault="reset"),
     "full-link": Case("range-stream", 1000, 50, delay_ms=20, megabits=2),
     "broken-list": Case("list", 1000, peer_ms=20, megabits=2, fault="restart", users="yes"),
+    "C3-huge-siblings": Case("huge-siblings", 3),
+    "C3-busy-siblings": Case("busy-siblings", 3),
+    "C6-progress": Case("watch-quiet"),
+    "C7-read-after-event": Case("get-after-event", endpoints="leader", users="yes"),
 }
-
-
-class ExpectedFailure(typing.NamedTuple):
-    """Excuses one problem in one case. Once the fault is fixed, move the case to REGRESSIONS."""
-
-    case: Case
-    detail: str
-    certain: bool  # The test fails if the problem is absent. Otherwise it depends on a race or a random delay in the proxy.
-
-    def covers(self, problem: Problem) -> bool:
-        return self.detail in problem.detail
-
-
-EXPECTED_FAILURES = {
-    # A quiet key that shares a mirror with a busy one gets no periodic progress notifications.
-    "C6-progress": ExpectedFailure(Case("watch-quiet"), "no progress notification", certain=True),
-    # An event from a member can overtake the mirror that serves the next read.
-    "C7-read-after-event": ExpectedFailure(Case("get-after-event", endpoints="leader", users="yes"),
-                                           "older than its event", certain=False),
-}
-FIXED = REGRESSIONS | {name: expected.case for name, expected in EXPECTED_FAILURES.items()}
 
 
 def parse(text: str) -> Case:

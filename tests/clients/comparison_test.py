@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
-"""A client behind a proxy with default flags must see no error, lost lease or missing event that a direct client does not see.
+"""A client behind a proxy with default flags must see no error, lost lease or missing event that a direct client does not see,
+and the members must not send much more for it.
 
 Each case (comparison_cases.py) has its own cluster. Both clients run its workload at the same time, over equal links, and
 the same fault hits both.
@@ -14,7 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.clients import comparison_cases, support
-from tests.clients.comparison_cases import EXPECTED_FAILURES, FIXED, REGRESSIONS
+from tests.clients.comparison_cases import FIXED
 from tests.clients.outages import OUTAGES
 from tests.clients.remote_cluster import RemoteCluster
 from tests.clients.workloads import DEADLINE_S, WORKLOADS, Case, Problem, Run
@@ -22,6 +23,8 @@ from tests.lib import cluster
 
 MIRROR_START_S = 1.5  # lets the proxy mirror what the first passes have used; no verdict depends on it
 SHOWN_PROBLEMS = 5
+# A range that has been read twice is loaded once more. The rest covers health checks and a mirror's first costly event.
+BYTES_FACTOR, SPARE_BYTES = 1.5, 1 << 20
 
 
 def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, stack: contextlib.ExitStack) -> RemoteCluster:
@@ -84,34 +87,33 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
     return [run.problems() for run in runs]
 
 
-def judge(name: str, case: Case, direct: list[Problem], proxied: list[Problem]) -> str:
+def judge(case: Case, direct: list[Problem], proxied: list[Problem], sent: list[int]) -> str:
     shared = {(problem.kind, problem.operation) for problem in direct}
-    worse = [problem for problem in proxied if (problem.kind, problem.operation) not in shared]
-    expected = EXPECTED_FAILURES.get(name)
-    if any(not (expected and expected.covers(problem)) for problem in worse):
+    if any((problem.kind, problem.operation) not in shared for problem in proxied):
         return "FAILED (worse behind the proxy)"
     if direct and case.fault == "none":
         return "FAILED (without a fault, the direct client must succeed)"
-    if worse:
-        return "expected failure"
-    if expected and expected.certain:
-        return "FAILED (the expected failure is gone)"
+    if not direct and sent[1] > BYTES_FACTOR * sent[0] + SPARE_BYTES:
+        return "FAILED (the members sent more for the proxy)"
     return "no worse" if proxied else "ok"
 
 
 def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) -> str | None:
     """Prints the verdict, and returns a line for a failure."""
     name = next((name for name, fixed in FIXED.items() if fixed == case), str(case))
-    began, details = time.monotonic(), []
+    began, details, sent = time.monotonic(), [], [0, 0]
     try:
         with contextlib.ExitStack() as stack:
-            direct, proxied = exercise(case, deploy(case, options, directory, stack), random.Random(f"{options.seed} {case}"))
-        verdict = judge(name, case, direct, proxied)
+            remote = deploy(case, options, directory, stack)
+            direct, proxied = exercise(case, remote, random.Random(f"{options.seed} {case}"))
+            sent = [sum(map(route.link.bytes_carried, remote.members.endpoints)) for route in remote.routes]
+        verdict = judge(case, direct, proxied, sent)
         details = [f"    {side}: {problem}\n" for side, problems in (("direct", direct), ("proxied", proxied))
                    for problem in problems[:SHOWN_PROBLEMS]]
     except (AssertionError, OSError, cluster.StartError) as error:
         verdict = f"FAILED ({support.describe(error)})"
-    print(f"{verdict}: {name}, {time.monotonic() - began:.0f} s\n{''.join(details)}", end="", flush=True)
+    print(f"{verdict}: {name}, {time.monotonic() - began:.0f} s, {sent[0] // 1000} kB directly and {sent[1] // 1000} kB proxied",
+          "".join(details), sep="\n", end="", flush=True)
     if verdict.startswith("FAILED"):
         return f"{directory.name}: tests/clients/comparison_test.py --seed {options.seed} {name}"
     shutil.rmtree(directory)
@@ -119,9 +121,8 @@ def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) ->
 
 
 def run_cases(options: argparse.Namespace, directory: pathlib.Path, _: contextlib.ExitStack) -> list[str]:
-    fixed = REGRESSIONS if options.no_expected_failures else FIXED
-    drawn = [case for case in comparison_cases.draw(options.seed, options.draw) if case not in fixed.values()]
-    cases = options.cases or [*fixed.values(), *drawn]
+    drawn = [case for case in comparison_cases.draw(options.seed, options.draw) if case not in FIXED.values()]
+    cases = options.cases or [*FIXED.values(), *drawn]
     # Small cases mostly wait, but a large one can keep a core busy.
     with ThreadPoolExecutor(options.jobs) as small, ThreadPoolExecutor(options.jobs) as large:
         verdicts = [(large if case.items >= 1000 else small).submit(compare, case, options, directory / f"case-{number}")
@@ -135,5 +136,4 @@ if __name__ == "__main__":
                         help=f"run only these: a case as printed, such as txn,items=1000,fault=reset, or {', '.join(FIXED)}")
     parser.add_argument("--draw", type=int, default=84, help="the number of drawn cases (default: %(default)s)")
     parser.add_argument("--jobs", type=int, default=2, help="concurrent large cases, and as many small ones (default: %(default)s)")
-    parser.add_argument("--no-expected-failures", action="store_true", help="omit the cases of known faults")
     support.main(run_cases, parser.parse_args())

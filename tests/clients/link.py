@@ -34,4 +34,5 @@ class Link:
         self._driver.call(self.entrances[server], "link-refuse").result()
 
     def bytes_carried(self, server: str) -> int:
+        """From that server."""
         return self._driver.call(self.entrances[server], "link-bytes").result()

@@ -28,6 +28,8 @@ WORKLOADS = {
     "get": Workload(),
     "serializable-get": Workload(),
     "watched-get": Workload(),
+    "huge-siblings": Workload(((3, 1),)),
+    "busy-siblings": Workload(((3, 1),)),
     "list": Workload(),
     "range-stream": Workload(),
     "put-delete": Workload(),

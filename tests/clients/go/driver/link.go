@@ -86,7 +86,7 @@ type relay struct {
 	sync.Mutex
 	listener    net.Listener // nil while connections are refused
 	connections map[*net.TCPConn]bool
-	bytes       atomic.Int64
+	bytes       atomic.Int64 // that the server has sent
 }
 
 var (
@@ -141,7 +141,7 @@ func (r *relay) serve(client *net.TCPConn, target string) {
 	}
 	defer server.Close()
 	var requests sync.WaitGroup
-	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), &r.bytes) })
+	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), new(atomic.Int64)) })
 	inbound.carry(server.(*net.TCPConn), client, &r.bytes)
 	requests.Wait()
 }

@@ -43,7 +43,7 @@ var workloads = map[string]func(*run) func(){
 	"put-delete": putsAndDeletes, "txn": txns, "compact": compactions, "status": statuses,
 	"lease": leaseLifecycles, "keep-alive": keepAlives, "keep-alive-pipeline": pipelinedKeepAlives,
 	"watch": watches, "watch-leader": leaderWatches, "watch-cancel": canceledWatches, "watch-pipeline": pipelinedWatches,
-	"watch-replay": replayedWatches, "watched-get": watchedGets,
+	"watch-replay": replayedWatches, "watched-get": watchedGets, "huge-siblings": hugeSiblings, "busy-siblings": busySiblings,
 	"watch-rewritten": rewrittenWatches, "watch-quiet": quietWatches, "get-after-event": getsAfterEvents,
 	"lock": locks, "election": elections, "rest": restCalls, "rest-keep-alive": restKeepAlives,
 }

@@ -5,8 +5,10 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -143,4 +145,47 @@ func statuses(r *run) func() {
 			r.expect(status.Version != "", "Status", "no version")
 		}
 	})
+}
+
+// hugeSiblings reads and watches a few small keys in a directory that is otherwise huge, and keeps changing.
+func hugeSiblings(r *run) func() {
+	r.writeSiblings(40, 400_000)
+	read := serializableGets(r)
+	for range 2 {
+		for item := range r.Items {
+			r.watch(r.ctx, r.clients[0], r.key(item), clientv3.WithFilterPut())
+		}
+	}
+	return func() {
+		r.writeSiblings(4, 300_000)
+		for range 3 {
+			read()
+		}
+	}
+}
+
+// busySiblings lists a small directory at first, and then reads only its small keys while a large one keeps changing.
+func busySiblings(r *run) func() {
+	read := serializableGets(r)
+	return func() {
+		if r.passes == 0 {
+			for range 3 {
+				r.get(r.clients[0], r.directory(0), clientv3.WithPrefix(), clientv3.WithSerializable())
+			}
+			return
+		}
+		for range 10 {
+			r.writeSiblings(1, 300_000)
+			read()
+			time.Sleep(retryWait)
+		}
+	}
+}
+
+func (r *run) writeSiblings(count, size int) {
+	for number := range count {
+		insist(r, func(ctx context.Context) (*clientv3.PutResponse, error) {
+			return r.writer.Put(ctx, fmt.Sprintf("%ssibling-%d", r.directory(0), number), strings.Repeat("v", size))
+		})
+	}
 }
