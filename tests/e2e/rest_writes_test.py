@@ -113,7 +113,7 @@ class Writes(RestCase):
 
         for instance in ({}, {"instance": "other"}):
             self.post(proxy, "/local/services", service | instance)
-        before = state()
+        before = support.wait_for(state, "the page to list the services")
         routes = [("PUT", "/a/fail"), ("PUT", "/a/pass"), ("PUT", "/a/drain"), ("DELETE", "/a/drain"), ("DELETE", "/a")]
         for method, path in routes:
             obeyed = ["instance=other", *(["reason=why"] if method == "PUT" and path != "/a/pass" else [])]
@@ -125,7 +125,7 @@ class Writes(RestCase):
                 self.expect(400, proxy, "POST", f"/local/services?{query}", body, headers)
         for rest in (' {"name":"c"}', '\n---\nname: c'):
             self.expect(400, proxy, "POST", "/local/services", '{"name":"b","check":"none"}' + rest)
-        self.assertEqual(state(), before)
+        self.assertEqual(support.wait_for(state, "the page to list the services"), before)
 
         def published() -> list[tuple[str, bool]]:
             items = json.loads(request(proxy, "GET", "/cluster/services").data)["instances"]
