@@ -167,7 +167,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
 }
 
 void Feed::on_list_failed(const Status& why) {
-  const Status error = why;  // it belongs to the listing
+  const Status error(why.code(), why.message());  // `why` belongs to the listing
   const bool replaceable = listing_->caller().refused != nullptr;
   listing_.reset();
   if (is_denial(error) && mirror_.by_use()) {
@@ -287,11 +287,17 @@ void Feed::on_wake() {
   ask_progress();
 }
 
+// Without a history ID, the proxy's account could read a restored cluster's keys for watchers that
+// this cluster has not authorized.
+bool Feed::resumes_unproven() const {
+  return mirror_.by_use() && (verifier_->sources().history_id() != 0 || !signed_in(upstream_));
+}
+
 // The watch may have a backlog of events from the history that is in question.
 void Feed::on_unproven() {
   end_watch();
   pause_timer_.cancel();
-  mirror_.by_use() ? watch() : set(Supply::kList);
+  resumes_unproven() ? watch() : set(Supply::kList);
 }
 
 void Feed::on_verified() {
@@ -369,23 +375,16 @@ void Feed::watch_as(const Caller& caller) {
                                .after = mirror_.store.revision(),
                                .max_connection = verifier_->connection(),
                                .history_id = verifier_->sources().history_id()};
-  // A configured mirror, such as that of DNS, does not wait for the backlog of another.
+  if (resumes_unproven()) request.max_connection = upstream_.last_connection();
   if (mirror_.by_use()) {
-    request.max_connection = upstream_.last_connection();
-    request.shared = true;
-    request.on_backlog = [this](FeedStreams::Backlog backlog) { on_backlog(backlog); };
+    // A watched prefix can have many events, and neither it nor a configured mirror, such as that
+    // of DNS, should wait for those of another.
+    request.shared = mirror_.extent().one_key || mirror_.origin() == Origin::kReads;
+    request.on_backlog = [this](bool backlog) {
+      if (mirror_.condition().watched()) set(backlog ? Supply::kBacklog : Supply::kWatch);
+    };
   }
   watch_call_ = context_.streams.watch(caller, request, *this);
-}
-
-void Feed::on_backlog(FeedStreams::Backlog backlog) {
-  // Borrowed credentials may not allow another watch.
-  if (backlog == FeedStreams::Backlog::kOfAnother && !mirror_.borrowed()) {
-    end_watch();
-    return watch();
-  }
-  if (!mirror_.condition().watched()) return;
-  set(backlog == FeedStreams::Backlog::kNone ? Supply::kWatch : Supply::kBacklog);
 }
 
 // A watch outlives "auth enable". After a partition, its backlog can arrive before the check that
@@ -429,13 +428,12 @@ void Feed::on_part(std::string_view bytes, size_t remaining) {
   if (watch_call_) watch_call_->want_message();
 }
 
-// Costs and backlogs are otherwise found once a second, which is too late for a bulk write.
+// The keeper weighs the costs once a second, which is too late for a bulk write.
 void Feed::count_received(size_t bytes) {
   const uint64_t before = mirror_.received_bytes();
   mirror_.count_received(bytes);
   if (mirror_.by_use() && (before + bytes) / kSmallBytes != before / kSmallBytes) {
     mirrors_.demand.keeper.ring();
-    ask_progress(/*for_backlog=*/true);
   }
 }
 
@@ -528,11 +526,11 @@ bool Feed::judge_progress() {
   return mirror_.progress_trusted();
 }
 
-void Feed::ask_progress(bool for_backlog) {
+void Feed::ask_progress() {
   const bool wanted = mirror_.wanted() > mirror_.store.revision();
-  // Only a progress report shows whether there is a backlog.
-  const bool useful = for_backlog || mirror_.condition().supply == Supply::kBacklog ||
-                      mirror_.expects_probe(executor_.now_ms());
+  // Only a progress report shows that a backlog is over.
+  const bool useful =
+      mirror_.condition().supply == Supply::kBacklog || mirror_.expects_probe(executor_.now_ms());
   const bool due = !progress_timer_.armed() || (wanted && !progress_wanted_);
   if (!(wanted || useful) || !due || !judge_progress()) return;
   progress_wanted_ = wanted;

@@ -8,8 +8,8 @@
 //
 // A configured mirror's watch only uses connections that are known to lead to its history, and
 // waits for a comparison (verifier.h). That of an automatic mirror resumes at once, like a client's
-// own, unless the member reports another history. A mirror that turns out to be wrong stops
-// serving, and its watchers are canceled with the new list.
+// own, unless the member reports another history or resumes_unproven() forbids it. A mirror that
+// turns out to be wrong stops serving, and its watchers are canceled with the new list.
 //
 // While it lists anew or pauses the mirror keeps what it had, and serves it. What a proxy before
 // this one has left on disk is served, too, as long as there is no whole list and no member
@@ -102,13 +102,13 @@ class Feed final : private rpc::ClientHandler,
   void on_unproven() override;
   void on_verified() override;
   void on_unverifiable(bool replaced, uint64_t delay_ms) override;
+  bool resumes_unproven() const;
   void reload(bool replaced);
   void cancel_unverified_watchers();
 
   void on_wake();
   void watch();
   void watch_as(const Caller& caller);
-  void on_backlog(FeedStreams::Backlog backlog);
   void on_canceled(const std::string& reason);
   bool must_stop() const;
   void stop();
@@ -148,7 +148,7 @@ class Feed final : private rpc::ClientHandler,
   void on_check_failed(bool named, const Status& why);
   // Whether the member that feeds the watch reports progress reliably. Updates the version.
   bool judge_progress();
-  void ask_progress(bool for_backlog = false);
+  void ask_progress();
   // `bytes` is what there is, or is to be.
   bool too_large(size_t bytes);
   void stop_serving_from_disk();

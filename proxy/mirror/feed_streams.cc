@@ -75,19 +75,16 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
  private:
-  using Backlog = FeedStreams::Backlog;
-
   // Bounds the notifications that a new watch has to skip.
   static constexpr size_t kMaxUnanswered = 50;
 
   struct Watch {
     rpc::ClientHandler* handler;
-    std::function<void(Backlog)> on_backlog;
+    std::function<void(bool)> on_backlog;
     uint64_t history_id;
     // The responses to requests that preceded the watch can follow its creation without covering
     // it. Their revisions do not exceed that of the creation.
     size_t earlier_requests;
-    size_t bytes_ahead = 0;        // its share of ahead_of_progress_
     int64_t created_revision = 0;  // 0: not created yet
   };
 
@@ -98,33 +95,18 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     call_->send(etcd::encode_progress());
   }
 
-  void count_ahead_of_progress(size_t bytes) {
-    if (!ahead_of_progress_ || *ahead_of_progress_ > kSmallBytes) return;
-    *ahead_of_progress_ += bytes;
-    const auto recipient =
-        recipients_.empty() ? watches_.end() : watches_.find(recipients_.front());
-    if (recipient != watches_.end()) recipient->second.bytes_ahead += bytes;
-    if (*ahead_of_progress_ <= kSmallBytes) return;
-    const auto is_heavy = [this](const auto& entry) {
-      return 2 * entry.second.bytes_ahead > *ahead_of_progress_;
-    };
-    const bool one_heavy = std::ranges::any_of(watches_, is_heavy);
-    closed_ = closed_ || one_heavy;
-    for (auto it = watches_.begin(); it != watches_.end();) {
-      const auto& entry = *it++;
-      // A copy, because the call may remove the watch.
-      if (const auto on_backlog = entry.second.on_backlog) {
-        on_backlog(one_heavy && !is_heavy(entry) ? Backlog::kOfAnother : Backlog::kSome);
-      }
+  void set_ahead_of_progress(std::optional<size_t> bytes) {
+    const bool backlog = bytes > kSmallBytes;
+    if ((std::exchange(ahead_of_progress_, bytes) > kSmallBytes) == backlog) return;
+    for (const auto& [id, watch] : watches_) {
+      if (watch.on_backlog) watch.on_backlog(backlog);
     }
   }
 
   void route_progress(int64_t revision) {
     if (unanswered_ > 0) --unanswered_;
-    const bool backlog = std::exchange(ahead_of_progress_, std::nullopt) > kSmallBytes;
+    set_ahead_of_progress(std::nullopt);
     for (auto& [id, watch] : watches_) {
-      watch.bytes_ahead = 0;
-      if (backlog && watch.on_backlog) watch.on_backlog(Backlog::kNone);
       const bool created = watch.created_revision != 0;
       if (created && revision > watch.created_revision) watch.earlier_requests = 0;
       if (watch.earlier_requests > 0) {
@@ -182,7 +164,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   void on_part(std::string_view bytes, size_t remaining) override {
     const std::shared_ptr<FeedStream> alive = shared_from_this();
     if (!std::exchange(in_message_, remaining > 0)) route(etcd::parse_watch_response(bytes));
-    count_ahead_of_progress(bytes.size());
+    if (ahead_of_progress_) set_ahead_of_progress(*ahead_of_progress_ + bytes.size());
     readers_.insert(etcd::kNoWatchId);  // stands for this loop
     for (const int64_t id : recipients_) {
       const auto found = watches_.find(id);

@@ -41,9 +41,6 @@ class FeedWatch {
 
 class FeedStreams {
  public:
-  // kOfAnother: one other watch has most of the bytes. The stream is then left to that one.
-  enum class Backlog : uint8_t { kNone, kSome, kOfAnother };
-
   struct Request {
     etcd::KeyRange range;
     int64_t after = 0;            // a shared watch also repeats the events of this revision
@@ -53,8 +50,7 @@ class FeedStreams {
     bool shared = false;
     bool no_events = false;  // only for its periodic progress notifications
     // Called when more than kSmallBytes have arrived since a progress request, and with its answer.
-    // It may destroy the watch.
-    std::function<void(Backlog backlog)> on_backlog;
+    std::function<void(bool backlog)> on_backlog;
   };
 
   explicit FeedStreams(upstream::Upstream& upstream) : upstream_(upstream) {}

@@ -146,7 +146,7 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
     if (&other == &kept || !other.mirror->serving(/*named=*/true) ||
         other.mirror->condition().stalled())
       continue;
-    if (mirror.origin() == Origin::kWatchers && other.mirror->binds_watchers()) continue;
+    if (mirror.origin() == Origin::kWatchers && other.mirror->by_use()) continue;
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
   }
   return {};
@@ -224,7 +224,7 @@ const Mirror* Keeper::mirror_of(const Demand::Candidate& candidate) const {
   for (const Kept& kept : kept_) {
     const Mirror& mirror = *kept.mirror;
     if (!mirror.extent().has(candidate.extent) || mirror.unusable()) continue;
-    if (!candidate.watched || !mirror.binds_watchers() || mirror.extent() == candidate.extent)
+    if (!candidate.watched || !mirror.by_use() || mirror.extent() == candidate.extent)
       return &mirror;
   }
   return nullptr;

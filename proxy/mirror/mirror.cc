@@ -266,7 +266,7 @@ void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t byte
 bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const {
   if (mirror.condition().supply == Supply::kRefused) return false;
   if (mirror.borrowed() && !may_borrow(Origin::kWatchers)) return false;
-  return !mirror.binds_watchers() || (!filtered && watched.covers(mirror.range()));
+  return !mirror.by_use() || (!filtered && watched.covers(mirror.range()));
 }
 
 std::optional<Caller> Mirrors::lister(const Mirror& mirror, uint64_t now_ms) const {

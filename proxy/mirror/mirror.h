@@ -67,7 +67,7 @@ class Mirror {
   State state() const { return condition().state(); }
   bool serving(bool named = false) const { return condition().serves(named); }
   // Watchers outlive their tokens, and then cannot return to a member unnoticed. So with
-  // authentication, an automatic mirror takes only watchers of all its events, and stays for them.
+  // authentication, an automatic mirror stays for them.
   bool binds_watchers() const { return by_use() && state() == State::kGuarded; }
   // It is not expected to serve again, so its keys may get another mirror.
   bool unusable() const;
@@ -310,7 +310,8 @@ class Mirrors {
   bool may_borrow(Origin purpose) const {
     return purpose != Origin::kWatchers || options_.borrow_for_watches;
   }
-  // Whether a watcher of `watched`, which is within the mirror's range, may join it.
+  // Whether a watcher of `watched`, which is within the mirror's range, may join it. An automatic
+  // mirror takes only those that want all its events, so that none waits for those of its siblings.
   bool takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const;
   // Who can list and watch the mirror's range now, and who can at least read some key. There is
   // always one, unless the mirror is borrowed.

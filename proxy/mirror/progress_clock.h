@@ -1,4 +1,4 @@
-// ProgressClock: gives a busy mirror the rhythm of the members' periodic progress notifications.
+// ProgressClock: gives a configured mirror the rhythm of the members' periodic progress notifications.
 //
 // A member notifies only a watcher that has had no event for a whole interval, so the feed's watch
 // cannot say when a quiet part of its range is due. While such watchers exist, the clock keeps a
@@ -24,9 +24,9 @@ class ProgressClock final : private rpc::ClientHandler {
   // Both outlive it.
   ProgressClock(Mirror& mirror, FeedStreams& streams) : mirror_(mirror), streams_(streams) {}
 
-  // Starts or stops it as needed. A borrowed mirror has only watchers of all its events.
+  // Starts or stops it as needed.
   void update() {
-    if (mirror_.partial_watchers() == 0 || mirror_.borrowed()) return stop();
+    if (mirror_.partial_watchers() == 0) return stop();
     if (running() || !mirror_.condition().watched()) return;
     watch_ = streams_.watch(mirror_.own_caller(),
                             {.range = {mirror_.range().key, {}},

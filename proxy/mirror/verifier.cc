@@ -101,9 +101,10 @@ void Verifier::schedule_comparison() {
   continuous_ = false;
   check_.reset();
   source_call_.reset();
-  compare_timer_.arm(reload_delay_ms(upstream_.entropy(), mirror_.store));
   mirror_.note_quorum(upstream_.executor().now_ms());
   owner_.on_unproven();
+  const bool awaited = mirror_.by_use() && mirror_.watchers() > 0 && mirror_.condition().stalled();
+  compare_timer_.arm(awaited ? 0 : reload_delay_ms(upstream_.entropy(), mirror_.store));
 }
 
 void Verifier::compare() {

@@ -196,7 +196,29 @@ class Restores:
             self.client(proxy).value("/k", serializable=True, timeout_s=2)
 
 
-class Ours(Restores, Case):
+class AutomaticRestores(Restores):
+    """etcd 3.4.23 gets no automatic mirrors."""
+
+    def test_watchers_of_an_automatic_mirror_get_no_key_of_a_cluster_with_authentication(self):
+        self.enable_auth()
+        self.save("--user=root:pw")
+        ctl(self.member, "--user=root:pw", "auth", "disable")
+        self.direct.put("/k", "public")
+        proxy = self.proxy([self.relay.endpoint], "--user=root:pw")
+        watches = [self.client(proxy).watch() for _ in range(2)]
+        for watch in watches:
+            watch.create("/k")
+        wait_for(lambda: self.metric(proxy, "watchers", source="mirror") == 2, "the watchers to move")
+        self.restore()
+        for _ in range(3):
+            ctl(self.member, "--user=root:pw", "put", "/k", "secret")
+        self.relay.mend()
+        for watch in watches:
+            answer = watch.receive(PATIENCE_S)
+            self.assertTrue(answer is None or (answer.canceled and not answer.events))
+
+
+class Ours(AutomaticRestores, Case):
     kind = cluster.OURS
 
 
@@ -205,7 +227,7 @@ class Etcd34(Restores, Case):
 
 
 @needs_go
-class Etcd37(Restores, Case):
+class Etcd37(AutomaticRestores, Case):
     kind = cluster.ETCD_37
 
 

@@ -192,6 +192,10 @@ TEST_F(HarmlessCache, NobodyWaitsForTheBacklogOfAnotherMirror) {
   EXPECT_EQ(value_of(behind), "v");
   EXPECT_LE(round_trips(*others[1], 2), 10U);
   EXPECT_LT(watchers[0]->messages.size(), 10U);
+  // Nor does a read wait for the events of its own mirror.
+  write_through_proxy("/elsewhere");
+  EXPECT_LE(round_trips(read("/w/none", "", /*serializable=*/true), 1), 10U);
+  EXPECT_LT(watchers[0]->messages.size(), 20U);
   rig.sim.advance(60'000);
   EXPECT_EQ(watchers[0]->messages.size(), 41U);
   EXPECT_LT(wait_ms(read("/k", "", /*serializable=*/true)), kRoundTripMs / 2);
@@ -233,17 +237,17 @@ TEST_F(HarmlessCache, AQuietKeyGetsProgressNotificationsBesideABusyOne) {
   for (const std::string directory : {"/m/", "/w/"}) {
     for (int i = 0; i < 2; ++i) watcher(directory, prefix_end(directory));
     Recorder& quiet = watcher(directory + "quiet");
-    ASSERT_EQ(proxy->metrics.member_watchers.value(), 0);
+    ASSERT_EQ(proxy->metrics.member_watchers.value(), directory == "/m/" ? 0 : 1);
     for (size_t interval = 1; interval <= 5; ++interval) {
       member.put(directory + "busy", "v");
       member.notify_idle_watchers();
       rig.sim.advance(1000);
       EXPECT_EQ(quiet.messages.size(), 1 + interval) << directory;
     }
-    const size_t with_clock = member.watchers();
+    const size_t with_quiet = member.watchers();
     quiet.call.reset();
     rig.sim.advance(3000);
-    EXPECT_EQ(member.watchers(), with_clock - 1);
+    EXPECT_EQ(member.watchers(), with_quiet - 1);
   }
 }
 
