@@ -3,7 +3,6 @@
 restore_test.py [--proxy PROGRAM] [TEST]"""
 
 import json
-import os
 import shutil
 import socket
 import sys
@@ -14,6 +13,7 @@ from tests.lib import cluster, dns_message
 from tests.lib.cluster import ctl, wait_for
 from tests.lib.etcd_rest import try_post
 from tests.lib.go_cases import needs_go
+from tests.lib.mirrors import attract
 from tests.lib.relay import Relay
 
 try:
@@ -63,7 +63,7 @@ class Restores:
         self.relay.cut()
         self.member.kill()
         shutil.rmtree(self.member.data_dir)
-        tool = {cluster.OURS: lambda: os.environ["GATEHOUSECTL"], cluster.ETCD_34: lambda: cluster.oracle_bin() / "etcdctl",
+        tool = {cluster.OURS: lambda: cluster.GATEHOUSECTL, cluster.ETCD_34: lambda: cluster.oracle_bin() / "etcdctl",
                 cluster.ETCD_37: lambda: cluster.oracle_go_bin() / "etcdutl"}[self.kind]()
         code, _, err = cluster.command(
             tool, "snapshot", "restore", self.snapshot, "--data-dir", self.member.data_dir, "--name=m0",
@@ -203,15 +203,17 @@ class AutomaticRestores(Restores):
         self.enable_auth()
         self.save("--user=root:pw")
         ctl(self.member, "--user=root:pw", "auth", "disable")
-        self.direct.put("/k", "public")
+        for number in range(4):  # the delay of a comparison grows with the size
+            self.direct.put(f"/k/{number}", "v" * 1_000_000)
         proxy = self.proxy([self.relay.endpoint], "--user=root:pw")
+        attract(self.client(proxy), "/k/", "/k0")
         watches = [self.client(proxy).watch() for _ in range(2)]
         for watch in watches:
-            watch.create("/k")
+            watch.create("/k/", "/k0")
         wait_for(lambda: self.metric(proxy, "watchers", source="mirror") == 2, "the watchers to move")
         self.restore()
-        for _ in range(3):
-            ctl(self.member, "--user=root:pw", "put", "/k", "secret")
+        for _ in range(6):
+            ctl(self.member, "--user=root:pw", "put", "/k/0", "secret")
         self.relay.mend()
         for watch in watches:
             answer = watch.receive(PATIENCE_S)
