@@ -55,7 +55,8 @@ std::unique_ptr<Client> make_watcher(Session& session, std::string prefix);
 // Starts to list kBulkPrefix when slow clients pause, and reads the rest when they resume.
 std::unique_ptr<Client> make_slow_reader(Session& session);
 // Keeps a lease with one key alive.
-std::unique_ptr<Client> make_lease_holder(Session& session, int64_t ttl_s);
+// Unless it `repeats`, it waits for the answer to each renewal.
+std::unique_ptr<Client> make_lease_holder(Session& session, int64_t ttl_s, bool repeats = true);
 // Sends nothing: checks the record of the proxy's local service.
 std::unique_ptr<Client> make_service_observer(World& world, const ProxyHost& proxy, int64_t ttl_s);
 // Both check a proxy that follows services (proxy_host.h) against the ledger.

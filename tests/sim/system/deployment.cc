@@ -169,7 +169,8 @@ void Deployment::add_watcher(Session& session, const std::string& prefix) {
 
 void Deployment::add_lease_holder(const MemberHost& member) {
   Session& session = sessions_.emplace_back(world_, member.host(), "root");
-  clients_.push_back(make_lease_holder(session, options_.lease_ttl_s));
+  // A repeated renewal would get another connection to the leader, and hide a fault of the first.
+  clients_.push_back(make_lease_holder(session, options_.lease_ttl_s, /*repeats=*/false));
 }
 
 void Deployment::wait(uint64_t ms) {

@@ -12,8 +12,11 @@ namespace {
 // answered.
 class LeaseHolder final : public Client, private rpc::ClientHandler {
  public:
-  LeaseHolder(Session& session, int64_t ttl_s)
-      : Client(session.world(), /*interval_ms=*/300), session_(session), ttl_s_(ttl_s) {}
+  LeaseHolder(Session& session, int64_t ttl_s, bool repeats)
+      : Client(session.world(), /*interval_ms=*/300),
+        session_(session),
+        ttl_s_(ttl_s),
+        repeats_(repeats) {}
 
   std::string describe() const override { return "lease holder " + session_.describe(); }
   bool recovered(uint64_t since_ms) override { return held() && renewed_ms_ >= since_ms; }
@@ -38,6 +41,7 @@ class LeaseHolder final : public Client, private rpc::ClientHandler {
       sent_ms_.clear();
       stream_ = session_.open("/etcdserverpb.Lease/LeaseKeepAlive", *this);
     }
+    if (!repeats_ && !sent_ms_.empty()) return;
     etcdserverpb::LeaseKeepAliveRequest request;
     request.set_id(lease_);
     stream_->send(request.SerializeAsString());
@@ -103,6 +107,7 @@ class LeaseHolder final : public Client, private rpc::ClientHandler {
 
   Session& session_;
   const int64_t ttl_s_;
+  const bool repeats_;
   bool granting_ = false;
   int64_t lease_ = 0;
   size_t epoch_ = 0;
@@ -149,8 +154,8 @@ class ServiceObserver final : public Client {
 
 }  // namespace
 
-std::unique_ptr<Client> make_lease_holder(Session& session, int64_t ttl_s) {
-  return std::make_unique<LeaseHolder>(session, ttl_s);
+std::unique_ptr<Client> make_lease_holder(Session& session, int64_t ttl_s, bool repeats) {
+  return std::make_unique<LeaseHolder>(session, ttl_s, repeats);
 }
 
 std::unique_ptr<Client> make_service_observer(World& world, const ProxyHost& proxy, int64_t ttl_s) {
