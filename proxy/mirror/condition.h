@@ -12,6 +12,7 @@ enum class Contents : uint8_t {
   kNone,      // they have not been listed yet, or are known to be wrong
   kTooLarge,  // they were discarded because of --mirror-max-bytes
   kSaved,     // they are a previous process's copy (disk_copy.h), and no member has answered yet
+  kMixed,     // they were listed, and then changed by a watch that may be of another history
   kUnproven,  // they were listed, but the cluster may have another history now (verifier.h)
   kProven,
 };
@@ -50,7 +51,7 @@ struct alignas(4) Condition {
   Audience audience = Audience::kUnknown;
   Supply supply = Supply::kList;
 
-  bool listed() const { return contents >= Contents::kUnproven; }
+  bool listed() const { return contents >= Contents::kMixed; }
   bool watched() const { return supply >= Supply::kBacklog; }
   // No event will arrive soon enough for a request to wait for it.
   bool stalled() const { return supply == Supply::kList || supply == Supply::kRefused; }

@@ -67,6 +67,7 @@ Decision decide_serializable(const Facts& f) {
 
 Decision decide(const Facts& f) {
   if (const std::optional<Forwarded> reason = why_closed(f)) return forward(*reason);
+  if (f.condition.contents == Contents::kMixed) return prefer_member(f, Forwarded::kLoading);
   const bool in_doubt = f.condition.contents != Contents::kProven || !f.condition.watched();
   if (f.automatic && in_doubt && f.member_answers) return prefer_member(f, Forwarded::kLoading);
   if (f.request == Request::kWatch) return decide_watch(f);

@@ -142,6 +142,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   // Until the check below says who may read this.
   if (signed_in(upstream_) || mirror_.borrowed()) mirror_.suspect();
   max_list_bytes_ = SIZE_MAX;
+  proven_history_ = 0;
   const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();
   mirror_.store.reset(std::move(keys), revision, new_history);
   // It may cost as much again before its use shows, or one large event would end it.
@@ -290,7 +291,7 @@ void Feed::on_wake() {
 // Without a history ID, the proxy's account could read a restored cluster's keys for watchers that
 // this cluster has not authorized.
 bool Feed::resumes_unproven() const {
-  return mirror_.by_use() && (verifier_->sources().history_id() != 0 || !signed_in(upstream_));
+  return mirror_.by_use() && (proven_history_ != 0 || !signed_in(upstream_));
 }
 
 // The watch may have a backlog of events from the history that is in question.
@@ -305,6 +306,11 @@ void Feed::on_verified() {
   if (id != 0 && id != mirror_.history_id()) {
     mirror_.set_history_id(id);
     mirror_.count_changes(1);  // for the disk
+  }
+  if (mirror_.verified()) {
+    proven_history_ = id;
+    const Condition now = mirror_.condition();
+    if (now.contents == Contents::kMixed) set({Contents::kProven, now.audience, now.supply});
   }
   if (watch_call_) return;
   if (mirror_.condition().supply == Supply::kInterrupted) return watch();
@@ -374,8 +380,9 @@ void Feed::watch_as(const Caller& caller) {
   FeedStreams::Request request{.range = mirror_.range(),
                                .after = mirror_.store.revision(),
                                .max_connection = verifier_->connection(),
-                               .history_id = verifier_->sources().history_id()};
+                               .history_id = proven_history_};
   if (resumes_unproven()) request.max_connection = upstream_.last_connection();
+  watch_connection_ = proven_history_ == 0 ? request.max_connection : 0;
   if (mirror_.by_use()) {
     // A watched prefix can have many events, and neither it nor a configured mirror, such as that
     // of DNS, should wait for those of another.
@@ -506,6 +513,10 @@ void Feed::on_canceled(const std::string& reason) {
 void Feed::publish(const FeedResponse& response) {
   const int64_t reached = response.events > 0 ? response.last_applied : response.header.revision;
   const int64_t last = std::max(mirror_.store.revision(), reached);
+  if (last > mirror_.store.revision() && watch_connection_ > verifier_->connection()) {
+    const Condition now = mirror_.condition();
+    set({Contents::kMixed, now.audience, now.supply});
+  }
   metrics_.events_in.add(response.applied);
   mirror_.count_changes(response.applied);
   mirror_.store.publish(last);

@@ -175,6 +175,7 @@ class Feed final : private rpc::ClientHandler,
   Sources listed_sources_;
   uint64_t listing_doubts_ = 0;         // Mirror::doubts() when the listing began
   std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due
+  uint64_t proven_history_ = 0;  // the ID that a member reported while the mirror was verified
   uint64_t histories_lost_ = 0;
 
   // From disk, until there is a whole list.
@@ -185,6 +186,7 @@ class Feed final : private rpc::ClientHandler,
   // The watch.
   std::unique_ptr<FeedWatch> watch_call_;
   Caller watch_caller_;
+  uint64_t watch_connection_ = 0;        // its max_connection, unless the history ID is checked
   uint64_t watch_member_ = 0;            // who has created it
   std::optional<EventApplier> applier_;  // of an incomplete response
   std::optional<Part> held_;             // the start of a response that waits for the next check

@@ -43,7 +43,9 @@ Mirror::Mirror(Extent extent, Origin origin)
 Condition Mirror::condition() const {
   Condition now = condition_.load();
   if (!now.listed()) return now;
-  now.contents = verified() ? Contents::kProven : Contents::kUnproven;
+  if (now.contents != Contents::kMixed) {
+    now.contents = verified() ? Contents::kProven : Contents::kUnproven;
+  }
   if (now.audience == Audience::kAnyone && suspected()) now.audience = Audience::kDenied;
   return now;
 }
@@ -55,7 +57,7 @@ void Mirror::set_condition(Condition next, uint64_t now_ms) {
     CHECK(next.contents != Contents::kSaved);
     CHECK(before.supply != Supply::kRefused || next.supply == Supply::kRefused);
   } else {
-    CHECK(next.supply != Supply::kBacklog);
+    CHECK(next.contents != Contents::kMixed && next.supply != Supply::kBacklog);
   }
   if (next.watched()) {
     cut_off_since_ms_.store(0);

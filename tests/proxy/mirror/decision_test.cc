@@ -81,6 +81,8 @@ TEST(Decide, Table) {
       {{automatic, is(Supply::kInterrupted)}, "forward loading, revocable"},
       {{automatic, is(Supply::kRefused), guarded, granted}, "forward loading, revocable"},
       {{automatic, unproven, is(Supply::kInterrupted), outage}, "serve"},
+      {{automatic, is(Contents::kMixed)}, "forward loading, revocable"},
+      {{automatic, is(Contents::kMixed), outage}, "forward loading"},
       // Behind what the client has seen.
       {{behind}, "hold"},
       {{behind, is(Supply::kInterrupted)}, "hold"},
@@ -133,7 +135,7 @@ TEST(Decide, Table) {
 TEST(Decide, Properties) {
   std::mt19937_64 random(test_seed());
   for (int i = 0; i < 200'000; ++i) {
-    Facts f{.condition = {static_cast<Contents>(random() % 5), static_cast<Audience>(random() % 4),
+    Facts f{.condition = {static_cast<Contents>(random() % 6), static_cast<Audience>(random() % 4),
                           static_cast<Supply>(random() % 5)},
             .request = static_cast<Request>(random() % 3),
             .permission = static_cast<Permission>(random() % 3)};
@@ -145,6 +147,7 @@ TEST(Decide, Properties) {
     }
     const Decision decision = decide(f);
     if (decision.action == Action::kServe) {
+      ASSERT_NE(f.condition.contents, Contents::kMixed);
       ASSERT_NE(f.permission, Permission::kUnchecked);
       ASSERT_GE(f.condition.audience,
                 f.permission == Permission::kGranted ? Audience::kAuthorized : Audience::kAnyone);

@@ -95,6 +95,22 @@ TEST_F(HarmlessCache, ARestoreCancelsWatchersThatHaveContinued) {
   EXPECT_EQ(value_of(after), "restored");
 }
 
+TEST_F(HarmlessCache, AMixtureOfTwoHistoriesIsNotServedInAnOutage) {
+  member.put("/w/a", "lost");
+  attract("/w/", "/w0");
+  member.linearizable_delay_ms = 60'000;  // no proof
+  rig.network.reset_all(testing::kMember);
+  --member.revision;
+  member.put("/w/a", "restored");
+  member.put("/w/b", "restored");
+  rig.sim.advance(2500);
+  ASSERT_EQ(proxy->from_mirrors.reader.find({"/w/a", ""})->store.revision(), member.revision);
+  rig.hosts.at(testing::kMember)->stop_listening();
+  rig.network.reset_all(testing::kMember);
+  rig.sim.advance(5000);
+  EXPECT_EQ(proxy->read("/w/", "/w0").status.code(), StatusCode::kUnavailable);
+}
+
 TEST_F(HarmlessCache, AFewKeysDoNotLoadTheirSiblings) {
   add_huge_keys("/");
   for (const char* key : {"/a", "/b", "/c"}) {
