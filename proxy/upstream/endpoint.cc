@@ -228,7 +228,7 @@ bool Endpoint::in_same_term(const Call& call) const {
 }
 
 bool Endpoint::should_stay(const Call& call) const {
-  if (!call.is_write() || has_wrong_data()) return false;
+  if (!(call.is_write() || call.waits_for_lock()) || has_wrong_data()) return false;
   if (call.first_part_us_) {
     const uint64_t waited_ms = (executor_.now_us() - call.progress_us_) / 1000;
     if (call.paused_ || waited_ms < LagMonitor::kLagMs) return true;

@@ -141,8 +141,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
     uint64_t longest_wait_ms = 0;
   };
   Backlog backlog() const;
-  // Moves those calls to other members, or ends them with Unavailable. Writes cannot be repeated,
-  // so they stay while the member is making progress, unless it has the wrong data.
+  // Moves those calls to other members, or ends them with Unavailable. Writes, Lock and Campaign
+  // cannot be repeated, so they stay while the member is making progress, unless it has the wrong
+  // data.
   void evacuate();
   // The same for calls that this member has forwarded to a leader that was then replaced. etcd
   // neither repeats nor fails those until its own timeout of 7 s.

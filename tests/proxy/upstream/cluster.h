@@ -97,6 +97,12 @@ struct Cluster {
           response = member_list;
           return Status();
         });
+    // A caller that does not finish its request waits, as a candidate does. Any types will do.
+    rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
+        host.server, "v3electionpb.Election", "Campaign",
+        [](rpc::ServerCall&, const etcdserverpb::StatusRequest&, etcdserverpb::StatusResponse&) {
+          return Status();
+        });
     return host;
   }
 

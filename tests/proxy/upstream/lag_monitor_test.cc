@@ -131,6 +131,17 @@ TEST_F(ImpairedMember, KeepsItsWritesWhileItAppliesEntries) {
   EXPECT_EQ(ended(writes), 1);
 }
 
+TEST_F(ImpairedMember, KeepsItsCampaignsWhileItAppliesEntries) {
+  const CallKind kind = {.stream = true, .repeat = Repeat::kNever};
+  for (Recorder& call : streams) cluster.begin(call, kind, "/v3electionpb.Election/Campaign");
+  cluster.failing = {"m2:1"};
+  apply_entries_for(5000);
+  EXPECT_EQ(ended(streams), 0);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.rig.sim.advance(3500);
+  EXPECT_EQ(ended(streams), 1);
+}
+
 TEST_F(ImpairedMember, KeepsItsWritesBetweenInfrequentProbes) {
   for (const std::string& member : kMembers) delay(member, 300);
   apply_entries_for(10'000);
