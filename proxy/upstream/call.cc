@@ -40,6 +40,12 @@ bool is_for_leader(std::string_view path) {
   return rpc != nullptr && rpc->for_leader;
 }
 
+// A member answers these only after it has applied an entry. A Txn may be a serializable read.
+bool is_always_logged(std::string_view path) {
+  return path == "/etcdserverpb.KV/Put" || path == "/etcdserverpb.KV/DeleteRange" ||
+         path == "/etcdserverpb.Lease/LeaseGrant" || path == "/etcdserverpb.Lease/LeaseRevoke";
+}
+
 }  // namespace
 
 Call::Held::Held(Call& call)
@@ -218,6 +224,7 @@ void Call::on_message(std::string_view message) {
   endpoint_->on_received();
   endpoint_->on_response();
   if (is_write()) endpoint_->on_written(etcd::header_revision(message));
+  if (is_always_logged(path_)) endpoint_->on_applied();
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
   handler_.on_message(message);

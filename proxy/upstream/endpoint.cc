@@ -211,8 +211,10 @@ Endpoint::Backlog Endpoint::backlog() const {
 void Endpoint::note_progress(uint64_t& highest, uint64_t seen) {
   if (seen <= highest) return;
   highest = seen;
-  progress_expires_ms_ = executor_.now_ms() + LagMonitor::kLagMs;
+  on_applied();
 }
+
+void Endpoint::on_applied() { progress_expires_ms_ = executor_.now_ms() + LagMonitor::kLagMs; }
 
 bool Endpoint::making_progress() const {
   const uint64_t now = executor_.now_ms();

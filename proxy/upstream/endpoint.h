@@ -173,6 +173,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool on_call_ended(Call& call, const rpc::CallResult* result);
   // It has answered a write at this revision.
   void on_written(int64_t revision) { note_progress(revision_, static_cast<uint64_t>(revision)); }
+  // It has answered a call that needs a log entry, whether or not the revision has grown.
+  void on_applied();
   // A response, or a part of one, has arrived.
   void on_received() { received_ms_ = executor_.now_ms(); }
   void eject(const Status& why);

@@ -189,6 +189,23 @@ TEST_F(ImpairedMember, KeepsItsWritesWhileItAnswersOthersAlthoughStatusIsRefused
   }
 }
 
+// Under load, responses overtake one another, and lease grants never raise the revision.
+TEST_F(ImpairedMember, KeepsItsWritesWhileItAnswersOthersWithoutAHigherRevision) {
+  cluster.refuses_status = true;
+  cluster.rig.sim.advance(2500);
+  cluster.failing = {"m2:1"};
+  std::array<Recorder, 30> puts;
+  for (Recorder& put : puts) cluster.begin(put, kWrite, "/etcdserverpb.KV/Put");
+  for (Recorder& put : puts) {
+    ASSERT_FALSE(put.finished()) << put.status();
+    cluster.revision = 1;
+    put.call->send("");
+    put.call->half_close();
+    cluster.rig.sim.advance(200);
+    EXPECT_EQ(put.status(), "OK");
+  }
+}
+
 TEST_F(ImpairedMember, DoesNotCostABusyLeaderItsWrites) {
   cluster.term = 2;
   cluster.rig.sim.advance(2500);
