@@ -159,6 +159,11 @@ std::optional<uint64_t> Call::waiting_since_us() const {
   return unanswered_ > 0 ? std::optional(progress_us_) : std::nullopt;
 }
 
+bool Call::waits_for_lock() const {
+  const etcd::Rpc* const rpc = etcd::find_rpc(path_);
+  return rpc != nullptr && rpc->waits;
+}
+
 bool Call::movable() const {
   if (path_.starts_with("/etcdserverpb.Maintenance/")) return false;
   return !responding_ || (kind_.stream && !path_.ends_with("/RangeStream"));
@@ -217,14 +222,16 @@ void Call::on_initial_metadata(const rpc::Metadata& metadata) {
 
 void Call::on_message(std::string_view message) {
   // Members check the token of every call and keep-alive, but not when they send an event.
-  if (!kind_.stream || path_.ends_with("/LeaseKeepAlive")) {
+  if (!kind_.stream || is_keep_alive()) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
   }
   answered();
   endpoint_->on_received();
   endpoint_->on_response();
-  if (is_write()) endpoint_->on_written(etcd::header_revision(message));
-  if (is_always_logged(path_)) endpoint_->on_applied();
+  if (is_write()) {
+    endpoint_->on_written(etcd::header_revision(message));
+    if (is_always_logged(path_)) endpoint_->on_applied();
+  }
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
   handler_.on_message(message);

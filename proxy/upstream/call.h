@@ -97,10 +97,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   void answered();
   bool is_keep_alive() const { return kind_.stream && path_.ends_with("/LeaseKeepAlive"); }
   bool is_write() const { return !kind_.stream && kind_.repeat == Repeat::kNever; }
-  // These are balanced as streams, but cannot be repeated or resumed any more than a write.
-  bool waits_for_lock() const {
-    return path_ == "/v3lockpb.Lock/Lock" || path_ == "/v3electionpb.Election/Campaign";
-  }
+  // Lock and Campaign are balanced as streams, but like writes, they cannot be repeated or resumed.
+  bool waits_for_lock() const;
 
   Upstream& upstream_;
   const std::string_view path_;
