@@ -138,11 +138,13 @@ class Backup(backup_support.Case):
         self.tool("check", "snapshot", path)
 
     def test_does_not_log_credentials(self):
-        for location in ("s3://key:hid/d@en@bucket", "key:hid/d@en@bucket"):
-            (member,) = self.members(1, f"--backup-to={location}", "--backup-s3-endpoint=http://key:hid/den@127.0.0.1:1", backup=False)
-            _, out, err = cluster.command("env", "ETCD_BACKUP_SECRET=hid/den", f"ETCD_BACKUP_TOO={location}", *member.argv)
+        # The log has the random name of a temporary directory, which never contains capitals.
+        endpoint = "http://key:Not-Shown/den@127.0.0.1:1"
+        for location in ("s3://key:Not-Shown/d@en@bucket", "key:Not-Shown/d@en@bucket"):
+            (member,) = self.members(1, f"--backup-to={location}", f"--backup-s3-endpoint={endpoint}", backup=False)
+            _, out, err = cluster.command("env", "ETCD_BACKUP_SECRET=Not-Shown/den", f"ETCD_BACKUP_TOO={location}", *member.argv)
             self.assertIn("key:***@bucket", out + err)
-            self.assertNotIn("hid/", out + err)
+            self.assertNotIn("Not-Shown/", out + err)
 
     def test_s3_with_encryption_and_retention(self):
         server = S3Server()
