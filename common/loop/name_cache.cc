@@ -92,7 +92,7 @@ struct NameCache::State : std::enable_shared_from_this<State> {
 class NameCache::Request final : public Attempt {
  public:
   Request(EventLoop& loop, std::shared_ptr<State> state, std::string name, Done done,
-          Fallback fallback)
+          Fallback fallback, uint64_t min_wait_ms)
       : state_(std::move(state)),
         name_(std::move(name)),
         done_(std::move(done)),
@@ -114,7 +114,7 @@ class NameCache::Request final : public Attempt {
     entry->waiters.emplace(this, State::Waiter{loop, self_, fallback});
     if (!fallback_.ok()) return;
     const uint64_t due_ms = *entry->running_since_ms + kPatienceMs;
-    timer_.arm(due_ms > now_ms ? due_ms - now_ms : 0);
+    timer_.arm(std::max(due_ms, now_ms + min_wait_ms) - now_ms);
   }
 
   // After this, no thread refers to the loop.
@@ -161,8 +161,8 @@ void NameCache::State::look_up(const std::string& name) {
 NameCache::NameCache(Source source) : state_(std::make_shared<State>(std::move(source))) {}
 
 std::unique_ptr<Attempt> NameCache::find(EventLoop& loop, const std::string& name, Done done,
-                                         Fallback fallback) {
-  return std::make_unique<Request>(loop, state_, name, std::move(done), fallback);
+                                         Fallback fallback, uint64_t min_wait_ms) {
+  return std::make_unique<Request>(loop, state_, name, std::move(done), fallback, min_wait_ms);
 }
 
 }  // namespace gatehouse::loop

@@ -49,9 +49,10 @@ class NameCache {
 
   explicit NameCache(Source source);
 
-  // `done` runs once, in a later turn of `loop`.
+  // `done` runs once, in a later turn of `loop`. While the lookup is running, the request does not
+  // fall back until `min_wait_ms` after this call, however long ago the lookup began.
   std::unique_ptr<Attempt> find(EventLoop& loop, const std::string& name, Done done,
-                                Fallback fallback = Fallback::kNone);
+                                Fallback fallback = Fallback::kNone, uint64_t min_wait_ms = 0);
 
  private:
   struct State;

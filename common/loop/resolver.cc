@@ -49,14 +49,15 @@ std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint1
 
 std::unique_ptr<Attempt> resolve_or_recall(
     EventLoop& loop, const std::string& host, uint16_t port,
-    UniqueFunction<void(Result<std::vector<SocketAddress>>, bool remembered)> done) {
+    UniqueFunction<void(Result<std::vector<SocketAddress>>, bool remembered)> done,
+    uint64_t min_wait_ms) {
   return address_cache().find(
       loop, host,
       [host, port, done = std::move(done)](const NameCache::Answer& answer,
                                            bool remembered) mutable {
         done(with_port(host, answer, port), remembered);
       },
-      Fallback::kLastAnswer);
+      Fallback::kLastAnswer, min_wait_ms);
 }
 
 Result<std::vector<SocketAddress>> resolve_blocking(const std::string& host, uint16_t port) {

@@ -25,10 +25,12 @@ std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint1
 Result<std::vector<SocketAddress>> resolve_blocking(const std::string& host, uint16_t port);
 
 // As resolve(), but a slow or failed lookup gives the last good answer, marked as `remembered`.
-// Those addresses may belong to another server by now.
+// Those addresses may belong to another server by now. A slow lookup gets at least `min_wait_ms`
+// from this call to deliver a fresh answer.
 std::unique_ptr<Attempt> resolve_or_recall(
     EventLoop& loop, const std::string& host, uint16_t port,
-    UniqueFunction<void(Result<std::vector<SocketAddress>>, bool remembered)> done);
+    UniqueFunction<void(Result<std::vector<SocketAddress>>, bool remembered)> done,
+    uint64_t min_wait_ms = 0);
 
 // The names of an IP address; at least one. A slow or failed lookup gives the last good answer.
 std::unique_ptr<Attempt> resolve_names(EventLoop& loop, const std::string& ip,

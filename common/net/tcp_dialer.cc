@@ -128,13 +128,15 @@ class DialPath {
                                [this](Resolved found) { on_resolved(std::move(found)); });
       return;
     }
-    attempt_ = loop::resolve_or_recall(loop_, host, hop.port,
-                                       [this, host](Resolved found, bool remembered) {
-                                         if (remembered && target_.certificate_may_prove)
-                                           return await_lookup(host, std::move(found));
-                                         remembered_ = remembered;
-                                         on_resolved(std::move(found));
-                                       });
+    // A slow answer may have a new address, so it gets half of the time before the last resort.
+    const uint64_t min_wait_ms = target_.certificate_may_prove ? left_ms() / 2 : 0;
+    attempt_ = loop::resolve_or_recall(
+        loop_, host, hop.port,
+        [this](Resolved found, bool remembered) {
+          remembered_ = remembered;
+          on_resolved(std::move(found));
+        },
+        min_wait_ms);
   }
 
   void finish(const Status& status) {
@@ -158,19 +160,6 @@ class DialPath {
   uint64_t left_ms() const {
     const uint64_t now = loop_.now_ms();
     return target_.deadline_ms > now ? target_.deadline_ms - now : 0;
-  }
-
-  // A slow answer may have a new address, so it gets half of the remaining time.
-  void await_lookup(const std::string& host, Resolved last) {
-    const auto fall_back = [this, last = std::move(last)] {
-      remembered_ = true;
-      on_resolved(last);
-    };
-    lookup_timer_.emplace(loop_, fall_back).arm(left_ms() / 2);
-    attempt_ = loop::resolve(loop_, host, target_.address.port, [this, fall_back](Resolved found) {
-      lookup_timer_.reset();
-      found.ok() ? on_resolved(std::move(found)) : fall_back();
-    });
   }
 
   void on_resolved(Resolved addresses) {
@@ -256,7 +245,6 @@ class DialPath {
   std::unique_ptr<loop::Attempt> attempt_;
   std::unique_ptr<env::ByteStream> stream_;
   const tls::Engine* engine_ = nullptr;  // owned by stream_
-  std::optional<env::Timer> lookup_timer_;
   bool remembered_ = false;  // the address is from an earlier lookup
   std::unique_ptr<loop::Attempt> check_;
   std::optional<Status> outcome_;

@@ -45,7 +45,8 @@ class NameCacheThreads : public ::testing::Test {
   static NameCache::Answer address(const char* ip) { return std::vector<std::string>{ip}; }
 
   // The first address, or the error's message.
-  std::string find(const std::string& name, Fallback fallback = Fallback::kLastAnswer) {
+  std::string find(const std::string& name, Fallback fallback = Fallback::kLastAnswer,
+                   uint64_t min_wait_ms = 0) {
     std::optional<std::string> found;
     const auto attempt = cache.find(
         loop, name,
@@ -53,7 +54,7 @@ class NameCacheThreads : public ::testing::Test {
           remembered = from_memory;
           found = answer.ok() ? answer->front() : answer.status().message();
         },
-        fallback);
+        fallback, min_wait_ms);
     EXPECT_FALSE(found.has_value());
     CHECK(run_until(loop, [&] { return found.has_value(); }));
     return *found;
@@ -122,6 +123,24 @@ TEST_F(NameCacheThreads, TheLastGoodAnswerServesWhileALookupIsSlow) {
   // Nobody has waited for this answer.
   for (int i = 0; find("a") != "10.0.0.2"; ++i) ASSERT_LT(i, 100'000);
   source->provide("a", unavailable("timeout"));
+}
+
+TEST_F(NameCacheThreads, ARequestMayWaitLongerForAFreshAnswer) {
+  constexpr uint64_t kHourMs = 3'600'000;
+  EXPECT_EQ(look_up("a", address("10.0.0.1")), "10.0.0.1");
+  const uint64_t began_ms = loop.now_ms();
+  EXPECT_EQ(find("a", Fallback::kLastAnswer, 2 * NameCache::kPatienceMs), "10.0.0.1");
+  EXPECT_GE(loop.now_ms() - began_ms, 2 * NameCache::kPatienceMs);
+
+  // This request joins a lookup that is already slow.
+  env::Timer late(loop, [this] { source->provide("a", address("10.0.0.2")); });
+  late.arm(20);
+  EXPECT_EQ(find("a", Fallback::kLastAnswer, kHourMs), "10.0.0.2");
+  EXPECT_FALSE(remembered);
+
+  source->provide("a", unavailable("timeout"));
+  EXPECT_EQ(find("a", Fallback::kLastAnswer, kHourMs), "10.0.0.2");
+  EXPECT_TRUE(remembered);
 }
 
 TEST_F(NameCacheThreads, OtherRequestsNeverGetARememberedAnswer) {
