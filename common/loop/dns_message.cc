@@ -10,6 +10,9 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
+#include <optional>
+#include <utility>
 
 #include "common/base/ascii.h"
 
@@ -25,25 +28,84 @@ constexpr unsigned kTruncatedFlag = 0x0200;
 constexpr unsigned kRecursionAvailableFlag = 0x0080;
 constexpr unsigned kResponseCodeMask = 0x000f;
 
+// What a reply says about one name: addresses, or else the target of its CNAME.
+struct OwnedRecords {
+  std::vector<DnsRecord> addresses;
+  DnsRecord alias;
+};
+
 // Collects the records of one type. Each parser returns a status of c-ares.
 struct AnswerSection {
   const unsigned char* message;
   int bytes;
   std::vector<DnsRecord> records;
 
-  template <typename Entry, typename Ip, typename Parse>
-  int parse_addresses(int family, Ip Entry::*ip, Parse parse_reply) {
-    int count = bytes / NS_RRFIXEDSZ;
-    std::vector<Entry> entries(static_cast<size_t>(count));
-    const int status = parse_reply(message, bytes, nullptr, entries.data(), &count);
-    if (status != ARES_SUCCESS) return status;
-    entries.resize(static_cast<size_t>(count));
-    for (const Entry& entry : entries) {
-      std::array<char, INET6_ADDRSTRLEN> text{};
-      inet_ntop(family, &(entry.*ip), text.data(), text.size());
-      records.push_back({text.data(), static_cast<uint32_t>(std::max(entry.ttl, 0))});
+  size_t size() const { return static_cast<size_t>(bytes); }
+  uint32_t word(size_t at) const { return message[at] * 256U + message[at + 1]; }
+
+  // Moves `at` past the name. The result is in lower case.
+  std::optional<std::string> read_name(size_t& at) const {
+    char* text = nullptr;
+    long encoded_bytes = 0;
+    if (at >= size() ||
+        ares_expand_name(message + at, message, bytes, &text, &encoded_bytes) != ARES_SUCCESS) {
+      return std::nullopt;
     }
-    return status;
+    std::string name = ascii::lower(text);
+    ares_free_string(text);
+    at += static_cast<size_t>(encoded_bytes);
+    return name;
+  }
+
+  // Moves `at` past the record, and keeps it if it is an alias or an address of `type`. False if it is malformed.
+  bool read_record(size_t& at, DnsType type, std::map<std::string, OwnedRecords>& by_owner) const {
+    const std::optional<std::string> owner = read_name(at);
+    if (!owner || at + NS_RRFIXEDSZ > size()) return false;
+    const uint32_t its_type = word(at);
+    const uint32_t its_class = word(at + 2);
+    const uint32_t stated_ttl_s = word(at + 4) << 16 | word(at + 6);
+    const uint32_t ttl_s = stated_ttl_s > INT32_MAX ? 0 : stated_ttl_s;  // RFC 2181, section 8
+    const size_t data_bytes = word(at + 8);
+    size_t data = at + NS_RRFIXEDSZ;
+    at = data + data_bytes;
+    if (at > size()) return false;
+    if (its_class != ns_c_in) return true;
+    if (its_type == ns_t_cname) {
+      std::optional<std::string> target = read_name(data);
+      if (!target || data > at) return false;
+      by_owner[*owner].alias = DnsRecord{*std::move(target), ttl_s};
+    } else if (its_type == static_cast<uint32_t>(type)) {
+      const bool ipv4 = type == DnsType::kA;
+      if (data_bytes != (ipv4 ? sizeof(in_addr) : sizeof(in6_addr))) return true;
+      std::array<char, INET6_ADDRSTRLEN> text{};
+      inet_ntop(ipv4 ? AF_INET : AF_INET6, message + data, text.data(), text.size());
+      by_owner[*owner].addresses.push_back({text.data(), ttl_s});
+    }
+    return true;
+  }
+
+  // The address parsers of c-ares 1.18 miss a record that precedes the CNAME that leads to it.
+  int parse_addresses(DnsType type) {
+    size_t at = NS_HFIXEDSZ;
+    const std::optional<std::string> asked = read_name(at);
+    if (!asked) return ARES_EBADRESP;
+    at += NS_QFIXEDSZ;
+    std::map<std::string, OwnedRecords> by_owner;
+    for (uint32_t answers = word(6); answers > 0; --answers) {
+      if (!read_record(at, type, by_owner)) return ARES_EBADRESP;
+    }
+    uint32_t ttl_s = UINT32_MAX;
+    // Each name is removed when it is visited, so a cycle of aliases ends.
+    auto owner = by_owner.extract(*asked);
+    while (owner && owner.mapped().addresses.empty()) {
+      const DnsRecord alias = std::move(owner.mapped().alias);
+      ttl_s = std::min(ttl_s, alias.ttl_s);
+      owner = by_owner.extract(alias.value);
+    }
+    if (!owner) return ARES_ENODATA;
+    records = std::move(owner.mapped().addresses);
+    for (DnsRecord& record : records) record.ttl_s = std::min(record.ttl_s, ttl_s);
+    return ARES_SUCCESS;
   }
 
   int parse_names() {
@@ -71,9 +133,7 @@ struct AnswerSection {
   int parse(DnsType type) {
     if (type == DnsType::kPtr) return parse_names();
     if (type == DnsType::kSrv) return parse_services();
-    return type == DnsType::kA
-               ? parse_addresses(AF_INET, &ares_addrttl::ipaddr, ares_parse_a_reply)
-               : parse_addresses(AF_INET6, &ares_addr6ttl::ip6addr, ares_parse_aaaa_reply);
+    return parse_addresses(type);
   }
 };
 

@@ -1,4 +1,4 @@
-// DNS queries and replies (RFC 1035), encoded and decoded by c-ares. No I/O.
+// DNS queries and replies (RFC 1035), encoded and decoded with c-ares. No I/O.
 #pragma once
 
 #include <cstdint>

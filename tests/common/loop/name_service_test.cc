@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "tests/common/loop/fake_nameserver.h"
@@ -214,6 +215,52 @@ TEST(NameService, ACanceledLookupDoesNotCallBack) {
   attempt.reset();
   int turns = 0;
   ASSERT_TRUE(run_until(loop, [&] { return ++turns > 30; }));
+}
+
+std::string record_of(const std::string& owner, size_t type, size_t ttl_s,
+                      const std::string& data) {
+  return dns_name(owner) + dns_word(type) + dns_word(1) + dns_word(ttl_s >> 16) + dns_word(ttl_s) +
+         dns_word(data.size()) + data;
+}
+
+std::string alias_of(const std::string& owner, const std::string& target, size_t ttl_s = 60) {
+  return record_of(owner, 5, ttl_s, dns_name(target));
+}
+
+std::string reply_to(const DnsQuery& query, const std::vector<std::string>& records) {
+  std::string reply = query.encode().replace(2, 2, dns_word(Fake::kNoError));
+  reply.replace(6, 2, dns_word(records.size()));
+  for (const std::string& record : records) reply += record;
+  return reply;
+}
+
+TEST(DnsQuery, FollowsAliasesInAnyOrder) {
+  const DnsQuery query{.name = "m.test.", .edns = false};
+  std::vector<std::string> records = {alias_of("m.test", "n.test", 30),
+                                      alias_of("N.test", "o.test"),
+                                      record_of("o.test", 1, 60, loopback_record(1)),
+                                      record_of("unrelated.test", 1, 5, loopback_record(2))};
+  std::ranges::sort(records);
+  do {
+    const DnsReply reply = query.decode_reply(reply_to(query, records));
+    ASSERT_EQ(reply.records.size(), 1U);
+    EXPECT_EQ(reply.records[0].value, "127.0.0.1");
+    EXPECT_EQ(reply.records[0].ttl_s, 30U);
+  } while (std::ranges::next_permutation(records).found);
+}
+
+TEST(DnsQuery, RejectsMalformedAddressReplies) {
+  const DnsQuery query{.name = "m.test.", .edns = false};
+  const std::string whole = reply_to(
+      query, {record_of("n.test", 1, 60, loopback_record(1)), alias_of("m.test", "n.test")});
+  for (size_t bytes = query.encode().size(); bytes < whole.size(); ++bytes) {
+    EXPECT_EQ(query.decode_reply(whole.substr(0, bytes)).kind, DnsReply::Kind::kFailed) << bytes;
+  }
+  const std::string cycle =
+      reply_to(query, {alias_of("m.test", "n.test"), alias_of("n.test", "m.test")});
+  EXPECT_THAT(query.decode_reply(cycle).records, ::testing::IsEmpty());
+  const std::string short_address = reply_to(query, {record_of("m.test", 1, 60, "abc")});
+  EXPECT_THAT(query.decode_reply(short_address).records, ::testing::IsEmpty());
 }
 
 TEST(DnsQuery, IgnoresRepliesToOtherQueries) {
