@@ -18,7 +18,8 @@ DnsExchange::DnsExchange(int epoll_fd, const NameConfig& config, const SocketAdd
       query_(std::move(query)),
       retry_ms_(config.retry_ms),
       retry_at_ms_(now_ms + config.retry_ms),
-      deadline_ms_(now_ms + config.timeout_ms) {
+      deadline_ms_(now_ms + config.timeout_ms),
+      tcp_(config.tcp_only) {
   open();
 }
 

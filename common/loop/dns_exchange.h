@@ -1,5 +1,6 @@
 // DnsExchange: one question to one nameserver. It is repeated during silence, over TCP if the reply
-// is truncated, and once after an error, without EDNS if the server did not understand it.
+// is truncated, and once after an error, without EDNS if the server did not understand it. With
+// NameConfig::tcp_only, it uses TCP from the start.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +45,7 @@ class DnsExchange {
   uint64_t deadline_ms_;
   State state_ = State::kWaiting;
   bool slow_ = false;
-  bool tcp_ = false;
+  bool tcp_;
   bool failed_once_ = false;
   UniqueFd socket_;
   std::string unsent_;

@@ -47,6 +47,18 @@ std::string_view without_final_dot(std::string_view name) {
   return name.substr(0, name.size() - (name.ends_with('.') ? 1 : 0));
 }
 
+void apply_option(std::string_view option, NameConfig& config) {
+  constexpr int kMaxTimeoutS = 30;  // as in resolv.conf(5)
+  const std::string_view name = take_until(option, ":");
+  if (name == "use-vc") config.tcp_only = true;
+  int number = 0;
+  if (std::from_chars(option.data(), option.data() + option.size(), number).ec != std::errc())
+    return;
+  if (name == "ndots") config.ndots = number;
+  if (name == "timeout")
+    config.timeout_ms = static_cast<uint64_t>(std::clamp(number, 1, kMaxTimeoutS)) * 1'000;
+}
+
 void apply_resolv_conf(std::string_view text, NameConfig& config) {
   for_each_entry(text, [&config](std::string_view key, const Words& values) {
     if (key == "nameserver") {
@@ -55,10 +67,7 @@ void apply_resolv_conf(std::string_view text, NameConfig& config) {
     } else if (key == "search" || key == "domain") {
       config.domains.assign(values.begin(), key == "search" ? values.end() : values.begin() + 1);
     } else if (key == "options") {
-      for (std::string_view option : values) {
-        if (take_until(option, ":") != "ndots") continue;
-        std::from_chars(option.data(), option.data() + option.size(), config.ndots);
-      }
+      for (const std::string_view option : values) apply_option(option, config);
     }
   });
 }

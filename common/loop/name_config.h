@@ -38,6 +38,7 @@ struct NameConfig {
   std::vector<SocketAddress> servers;  // at least one
   std::vector<std::string> domains;
   int ndots = 1;
+  bool tcp_only = false;  // options use-vc
   std::string hosts;
 
   uint64_t retry_ms = 500;      // of silence, before the next nameserver is asked too

@@ -29,6 +29,16 @@ TEST(NameConfig, TheEnvironmentOverridesTheFileAndTheFileTheHostName) {
               ElementsAre("m.", "m.c.test.", "m.d.test."));
 }
 
+TEST(NameConfig, TheTimeoutIsFromOneToThirtySeconds) {
+  const auto timeout_ms = [](const std::string& options) {
+    return NameConfig::parse({.resolv_conf = "options " + options}).timeout_ms;
+  };
+  EXPECT_EQ(timeout_ms("rotate timeout:2"), 2'000U);
+  EXPECT_EQ(timeout_ms("timeout:0"), 1'000U);
+  EXPECT_EQ(timeout_ms("timeout:99"), 30'000U);
+  EXPECT_EQ(timeout_ms("timeout:x timeout"), 5'000U);
+}
+
 TEST(NameConfig, InvalidNameserversAreSkipped) {
   const NameConfig config =
       NameConfig::parse({.resolv_conf = "nameserver\nnameserver x\nnameserver fd00::1\n"});

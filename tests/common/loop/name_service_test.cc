@@ -136,6 +136,15 @@ TEST(NameService, WorksWithoutEdnsAndWithoutAaaa) {
   expect_every_lookup_to_succeed(config_with({server.address()}));
 }
 
+TEST(NameService, UseVcAsksOverTcp) {
+  const Fake udp_only(many_addresses(1));
+  const Fake tcp(test_zone, /*accepts_tcp=*/true);
+  NameConfig config = NameConfig::parse({.resolv_conf = "search b.test\noptions use-vc"});
+  config.servers = {udp_only.address(), tcp.address()};
+  expect_every_lookup_to_succeed(config);
+  EXPECT_EQ(udp_only.queries(), 0);
+}
+
 TEST(NameService, LargeRepliesUseEdnsAndThenTcp) {
   const Fake udp(many_addresses(35));
   EXPECT_EQ(found_by(query_addresses_in(config_with({udp.address()}), "m")).size(), 35U);
