@@ -40,6 +40,10 @@ void DnsExchange::advance(uint64_t now_ms) {
   if (!unsent_.empty()) transmit();
 }
 
+void DnsExchange::abandon() {
+  if (state_ == State::kWaiting) finish(State::kTimedOut);
+}
+
 // A random ID and a new, connected socket make replies hard to forge (RFC 5452).
 void DnsExchange::open() {
   if (getrandom(&query_.id, sizeof query_.id, 0) < 0) return finish(State::kFailed);
@@ -96,6 +100,7 @@ void DnsExchange::on_reply(DnsReply reply) {
       records_ = std::move(reply.records);
       return finish(State::kFound);
     case DnsReply::Kind::kDenied:
+      no_such_name_ = reply.no_such_name;
       return finish(State::kDenied);
     case DnsReply::Kind::kTruncated:
       return std::exchange(tcp_, true) ? finish(State::kFailed) : open();

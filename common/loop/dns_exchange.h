@@ -24,10 +24,14 @@ class DnsExchange {
   // Call it when `epoll_fd` is readable, and at due_ms(). Never blocks.
   void advance(uint64_t now_ms);
   uint64_t due_ms() const;
+  // Times out now, if it is still waiting.
+  void abandon();
 
   State state() const { return state_; }
   // Whether it has gone without an answer for NameConfig::retry_ms.
   bool slow() const { return slow_; }
+  // Whether the denial was NXDOMAIN.
+  bool no_such_name() const { return no_such_name_; }
   const std::vector<DnsRecord>& records() const { return records_; }
 
  private:
@@ -46,6 +50,7 @@ class DnsExchange {
   State state_ = State::kWaiting;
   bool slow_ = false;
   bool tcp_;
+  bool no_such_name_ = false;
   bool failed_once_ = false;
   UniqueFd socket_;
   std::string unsent_;

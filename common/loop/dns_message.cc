@@ -175,7 +175,7 @@ DnsReply DnsQuery::decode_reply(std::string_view reply) const {
   if (code != ns_r_noerror && code != ns_r_nxdomain) return {Kind::kFailed};
   if (questions != 1 || !repeats_question(reply, *this)) return {};
   if ((flags & kTruncatedFlag) != 0) return {Kind::kTruncated};
-  if (code == ns_r_nxdomain) return {Kind::kDenied};
+  if (code == ns_r_nxdomain) return {.kind = Kind::kDenied, .no_such_name = true};
   if (answers == 0) {
     const bool referral = (flags & (kAuthoritativeFlag | kRecursionAvailableFlag)) == 0;
     return {referral ? Kind::kFailed : Kind::kDenied};

@@ -30,6 +30,7 @@ struct DnsReply {
   };
   Kind kind = Kind::kUnrelated;
   std::vector<DnsRecord> records;
+  bool no_such_name = false;  // the denial is NXDOMAIN, which applies to every type
 };
 
 struct DnsQuery {

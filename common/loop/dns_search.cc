@@ -61,6 +61,22 @@ NameProgress progress_of(const std::vector<std::vector<DnsExchange>>& questions)
   return progress;
 }
 
+// Whether the A query got NXDOMAIN, from a nameserver that no earlier one can still contradict.
+// The AAAA query does not count: some nameservers answer it so for a name that has only A records
+// (RFC 4074, section 4.2).
+bool is_nonexistent(const std::vector<std::vector<DnsExchange>>& questions,
+                    const std::vector<DnsType>& types) {
+  const auto type = std::ranges::find(types, DnsType::kA);
+  if (type == types.end()) return false;
+  const std::vector<DnsExchange>& ipv4 = questions[static_cast<size_t>(type - types.begin())];
+  const DnsExchange* const denied = first_in(ipv4, ExchangeState::kDenied);
+  if (denied == nullptr || !denied->no_such_name()) return false;
+  return std::ranges::none_of(questions, [server = denied - ipv4.data()](const auto& question) {
+    const DnsExchange* const waiting = first_in(question, ExchangeState::kWaiting);
+    return waiting != nullptr && waiting - question.data() < server;
+  });
+}
+
 }  // namespace
 
 DnsSearch::DnsSearch(const NameConfig& config, std::vector<std::string> names,
@@ -80,24 +96,36 @@ void DnsSearch::ask(Question& question, const DnsQuery& query, uint64_t now_ms) 
 
 std::optional<DnsSearch::Answer> DnsSearch::advance(uint64_t now_ms) {
   if (!epoll_.valid()) return unavailable("cannot open a file descriptor");
-  for (std::vector<Question>& of_name : questions_) {
-    for (Question& question : of_name) {
-      for (DnsExchange& exchange : question) exchange.advance(now_ms);
+  for (Candidate& candidate : candidates_) {
+    candidate.cut_off = now_ms >= candidate.cutoff_ms;
+    for (Question& question : candidate.questions) {
+      for (DnsExchange& exchange : question) {
+        exchange.advance(now_ms);
+        if (candidate.cut_off) exchange.abandon();
+      }
     }
   }
   Status failure = not_found("no such host");
-  bool may_appear = false;
+  bool may_appear = false;  // an earlier name
   for (size_t name = 0; name < names_.size(); ++name) {
-    if (name == questions_.size()) questions_.emplace_back(types_.size());
-    for (size_t type = 0; type < types_.size(); ++type) {
-      ask(questions_[name][type], {names_[name], types_[type]}, now_ms);
+    if (name == candidates_.size()) candidates_.push_back({std::vector<Question>(types_.size())});
+    Candidate& candidate = candidates_[name];
+    for (size_t type = 0; type < types_.size() && !candidate.cut_off; ++type) {
+      ask(candidate.questions[type], {names_[name], types_[type]}, now_ms);
     }
-    NameProgress progress = progress_of(questions_[name]);
-    if (progress.undecided) return std::nullopt;
-    if (!progress.records.empty()) return std::move(progress.records);
+    NameProgress progress = progress_of(candidate.questions);
+    const bool found = !progress.records.empty();
+    const bool nonexistent = !found && is_nonexistent(candidate.questions, types_);
+    if (found || nonexistent) {
+      candidate.cutoff_ms = std::min(candidate.cutoff_ms, now_ms + config_.other_family_ms);
+    }
+    if (found && (progress.undecided || may_appear)) return std::nullopt;
+    if (found) return std::move(progress.records);
+    // The search goes on past a nonexistent name, so that the waits for AAAA replies overlap.
+    if (progress.undecided && !nonexistent) return std::nullopt;
     if (progress.failure != nullptr)
       failure = unavailable(progress.failure + (" for " + names_[name]));
-    may_appear |= progress.may_appear;
+    may_appear |= progress.may_appear || progress.undecided;
   }
   if (may_appear) return std::nullopt;
   return failure;
@@ -105,8 +133,9 @@ std::optional<DnsSearch::Answer> DnsSearch::advance(uint64_t now_ms) {
 
 uint64_t DnsSearch::due_ms() const {
   uint64_t due = UINT64_MAX;
-  for (const std::vector<Question>& of_name : questions_) {
-    for (const Question& question : of_name) {
+  for (const Candidate& candidate : candidates_) {
+    if (!candidate.cut_off) due = std::min(due, candidate.cutoff_ms);
+    for (const Question& question : candidate.questions) {
       for (const DnsExchange& exchange : question) due = std::min(due, exchange.due_ms());
     }
   }

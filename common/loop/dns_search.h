@@ -6,9 +6,15 @@
 //   is slow                            the next nameserver is asked too
 //   denies the name                    the next name is tried
 //
-// A search fails only when no reply is outstanding, because a public nameserver may deny a name
-// that a slow private one knows. The channels of c-ares are not used: they discard such late
-// replies, and their rules for errors and search domains vary between versions.
+// A later name wins, and a search fails, only when no earlier name may still be answered, because a
+// public nameserver may deny a name that a slow private one knows. Such a denial only lets the next
+// name be asked for in advance.
+//
+// Some networks drop the queries for one address family. So once a name has records of one type, or
+// its A query has shown that it does not exist, the other type gets NameConfig::other_family_ms.
+//
+// The channels of c-ares are not used: they discard late replies, and their rules for errors and
+// search domains vary between versions.
 #pragma once
 
 #include <cstdint>
@@ -42,13 +48,20 @@ class DnsSearch {
   // For one name and type: an exchange with each nameserver that was asked so far.
   using Question = std::vector<DnsExchange>;
 
+  // One of the names.
+  struct Candidate {
+    std::vector<Question> questions;  // by type
+    uint64_t cutoff_ms = UINT64_MAX;  // when its remaining questions are abandoned
+    bool cut_off = false;
+  };
+
   void ask(Question& question, const DnsQuery& query, uint64_t now_ms);
 
   const NameConfig& config_;
   const std::vector<std::string> names_;
   const std::vector<DnsType> types_;
   const UniqueFd epoll_;
-  std::vector<std::vector<Question>> questions_;  // by name and type
+  std::vector<Candidate> candidates_;  // the names that were asked for so far
 };
 
 }  // namespace gatehouse::loop

@@ -43,6 +43,8 @@ struct NameConfig {
 
   uint64_t retry_ms = 500;      // of silence, before the next nameserver is asked too
   uint64_t timeout_ms = 5'000;  // for one nameserver to answer one question
+  // For the addresses of one family after those of the other. It lets a lost query be repeated.
+  uint64_t other_family_ms = 600;
 };
 
 }  // namespace gatehouse::loop

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 
 #include "tests/common/loop/fake_nameserver.h"
 #include "tests/common/loop/support.h"
@@ -39,6 +40,36 @@ Fake::Script many_addresses(size_t count) {
       reply.records.push_back(loopback_record(i));
     return reply;
   };
+}
+
+// Has `db` and its service in one domain.
+Fake::Script zone_of(const std::string& domain, size_t address) {
+  return [domain, address](const DnsQuery& query) -> Fake::Reply {
+    if (query.name != "db." + domain + ".") return {Fake::kNxDomain};
+    if (query.type == DnsType::kSrv) return {.records = {srv_record({0, 0, 2379, domain})}};
+    if (query.type != DnsType::kA) return {};
+    return {.records = {loopback_record(address)}};
+  };
+}
+
+// Answers a question only when it is sent for the fifth time.
+Fake::Script slow(const Fake::Script& script) {
+  return [script,
+          seen = std::map<std::pair<std::string, DnsType>, int>()](const DnsQuery& query) mutable {
+    return ++seen[{query.name, query.type}] % 5 == 0 ? script(query) : Fake::Reply{Fake::kSilence};
+  };
+}
+
+Fake::Script ignoring(DnsType type, const Fake::Script& script) {
+  return [type, script](const DnsQuery& query) {
+    return query.type == type ? Fake::Reply{Fake::kSilence} : script(query);
+  };
+}
+
+std::string ipv6_loopback_record() { return std::string(15, '\0') + '\1'; }
+
+Fake::Reply both_families(const DnsQuery& query) {
+  return {.records = {query.type == DnsType::kA ? loopback_record(1) : ipv6_loopback_record()}};
 }
 
 // The timeout is so long that a test which waits for it by mistake does not end.
@@ -80,12 +111,20 @@ void expect_every_lookup_to_succeed(const NameConfig& config) {
 
 TEST(NameService, AsksTheNextNameserver) {
   const Fake second(test_zone);
-  for (const uint16_t flags :
-       {Fake::kSilence, Fake::kReferral, Fake::kFormErr, Fake::kServFail, Fake::kRefused}) {
+  for (const uint16_t flags : {Fake::kReferral, Fake::kFormErr, Fake::kServFail, Fake::kRefused}) {
     SCOPED_TRACE(flags);
     const Fake first(flags);
     expect_every_lookup_to_succeed(config_with({first.address(), second.address()}));
   }
+}
+
+TEST(NameService, ASilentNameserverDoesNotDelayTheFirstName) {
+  const Fake first(Fake::kSilence);
+  const Fake second(test_zone);
+  NameConfig config = config_with({first.address(), second.address()});
+  config.domains = {"b.test", "a.test"};
+  config.ndots = 2;  // for "_s._tcp"
+  expect_every_lookup_to_succeed(config);
 }
 
 TEST(NameService, WaitsForASlowNameserverWhenTheNextDeniesTheName) {
@@ -95,6 +134,28 @@ TEST(NameService, WaitsForASlowNameserverWhenTheNextDeniesTheName) {
   });
   const Fake second(Fake::kNxDomain);
   expect_every_lookup_to_succeed(config_with({first.address(), second.address()}));
+}
+
+TEST(NameService, ALaterNameWaitsForASlowAnswerToAnEarlierOne) {
+  const Fake first(slow(zone_of("a.test", 1)));
+  const Fake second(zone_of("b.test", 2));
+  const NameConfig config = config_with({first.address(), second.address()});
+  EXPECT_THAT(found_by(query_addresses_in(config, "db")), ElementsAre("127.0.0.1"));
+  EXPECT_THAT(found_by(look_up_srv("db", config)), ElementsAre(SrvRecord{0, 0, 2379, "a.test"}));
+}
+
+TEST(NameService, ALaterNameWinsOnceTheEarlierOneIsDeniedOrTimesOut) {
+  const Fake denying(slow(zone_of("c.test", 1)));
+  const Fake dead(Fake::kSilence);
+  const Fake second(zone_of("b.test", 2));
+  NameConfig config = config_with({denying.address(), second.address()});
+  EXPECT_THAT(found_by(query_addresses_in(config, "db")), ElementsAre("127.0.0.2"));
+
+  config.servers[0] = dead.address();
+  config.timeout_ms = 500;
+  const auto began = std::chrono::steady_clock::now();
+  EXPECT_THAT(found_by(query_addresses_in(config, "db")), ElementsAre("127.0.0.2"));
+  EXPECT_GE(std::chrono::steady_clock::now() - began, std::chrono::milliseconds(500));
 }
 
 TEST(NameService, TheFirstNameserversDenialIsFinal) {
@@ -136,6 +197,37 @@ TEST(NameService, WorksWithoutEdnsAndWithoutAaaa) {
   expect_every_lookup_to_succeed(config_with({server.address()}));
 }
 
+TEST(NameService, OneFamilyIsEnoughIfTheOtherGetsNoAnswer) {
+  const Fake ipv4(ignoring(DnsType::kAaaa, both_families));
+  EXPECT_THAT(found_by(query_addresses_in(config_with({ipv4.address()}), "m")),
+              ElementsAre("127.0.0.1"));
+  const Fake ipv6(ignoring(DnsType::kA, both_families));
+  EXPECT_THAT(found_by(host_on_a_loop(config_with({ipv6.address()}), "m")).addresses,
+              ElementsAre(ipv6_loopback_record()));
+}
+
+TEST(NameService, SearchesPastANonexistentNameWhoseAaaaGetsNoAnswer) {
+  const Fake server(ignoring(DnsType::kAaaa, zone_of("b.test", 2)));
+  EXPECT_THAT(found_by(query_addresses_in(config_with({server.address()}), "db")),
+              ElementsAre("127.0.0.2"));
+}
+
+TEST(NameService, ALaterNameWaitsForTheOnlyFamilyOfAnEarlierOne) {
+  // Some nameservers say that a name does not exist when it only lacks an AAAA record.
+  for (const auto& [type, denial] :
+       {std::pair{DnsType::kA, Fake::kNxDomain}, std::pair{DnsType::kAaaa, Fake::kNoError}}) {
+    const Fake server(
+        [only = type, flags = denial, late = slow(both_families)](const DnsQuery& query) {
+          if (query.name != "db.a.test.") return zone_of("b.test", 2)(query);
+          return query.type == only ? late(query) : Fake::Reply{flags};
+        });
+    NameConfig config = config_with({server.address()});
+    config.other_family_ms = 1;
+    EXPECT_THAT(found_by(query_addresses_in(config, "db")),
+                ElementsAre(type == DnsType::kA ? "127.0.0.1" : "::1"));
+  }
+}
+
 TEST(NameService, UseVcAsksOverTcp) {
   const Fake udp_only(many_addresses(1));
   const Fake tcp(test_zone, /*accepts_tcp=*/true);
@@ -156,7 +248,7 @@ TEST(NameService, LargeRepliesUseEdnsAndThenTcp) {
 }
 
 TEST(NameService, FollowsAnAliasToBothFamilies) {
-  const std::string ipv6 = std::string(15, '\0') + '\1';
+  const std::string ipv6 = ipv6_loopback_record();
   const Fake server([&ipv6](const DnsQuery& query) -> Fake::Reply {
     if (query.name != "m.") return {.alias = "gone.test"};
     return {.records = {query.type == DnsType::kA ? loopback_record(1) : ipv6}, .alias = "n.test"};
