@@ -4,7 +4,7 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehousectl)
   return()
 endif()
 
-foreach(group brief names addresses failures proxies delay leases)
+foreach(group brief names addresses failures proxies delay leases endpoints hosts)
   add_test(NAME network/${group}
     COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/scenarios_test.py --member $<TARGET_FILE:gatehouse-member>
             --proxy $<TARGET_FILE:gatehouse-proxy> --tool $<TARGET_FILE:gatehousectl> ${group})
@@ -12,3 +12,5 @@ foreach(group brief names addresses failures proxies delay leases)
 endforeach()
 # One keeps two cores busy, and busy cores would lengthen the other's round trips.
 set_tests_properties(network/leases network/delay PROPERTIES RUN_SERIAL ON)
+# After an outage of nine seconds, a host may have only one second left to renew its lease.
+set_tests_properties(network/hosts PROPERTIES RUN_SERIAL ON)

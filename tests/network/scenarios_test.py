@@ -3,6 +3,7 @@
 
 A scenario yields observations: a description, a result of which more is better, and the result expected of Gatehouse.
 It also fails if etcd exits or does not reach its end, because nothing would be compared.
+The groups "endpoints" and "hosts" test features that etcd's proxy lacks, and run only on Gatehouse.
 """
 
 import argparse
@@ -16,7 +17,7 @@ import time
 import grpc
 
 from tests.lib import cluster
-from tests.network import http_proxy, reused_addresses
+from tests.network import application_hosts, endpoint_names, http_proxy, reused_addresses
 from tests.network.deployment import Deployment, add_program_options, enter_lab, eventually
 from tests.network.hosts import DOMAIN, NAMESERVER, SILENT_NAMESERVER, Lan
 
@@ -368,7 +369,10 @@ GROUPS = {
     "delay": (distant_client_with_large_values, uploads_on_a_narrow_link, members_on_different_continents,
               remote_learner_outlives_the_voters, upload_on_a_very_narrow_link, tool_on_a_satellite_link),
     "leases": (ten_thousand_leases,),
+    "endpoints": endpoint_names.SCENARIOS,
+    "hosts": application_hosts.SCENARIOS,
 }
+GATEHOUSE_ONLY = {*GROUPS["endpoints"], *GROUPS["hosts"]}
 SCENARIOS = {scenario.__name__: scenario for group in GROUPS.values() for scenario in group}
 FORMS = "the cluster forms"
 
@@ -379,8 +383,9 @@ def observe(scenario, product):
     A scenario also ends early if its cluster does not form.
     """
     observations, failure = {}, ""
+    size = 10 if scenario in GATEHOUSE_ONLY else 4  # room for a second cluster, or for seven proxies
     with tempfile.TemporaryDirectory(prefix="gatehouse-network-") as directory, \
-            Lan(4, pathlib.Path(directory)) as lan, Deployment(product, lan) as site:
+            Lan(size, pathlib.Path(directory)) as lan, Deployment(product, lan) as site:
         try:
             for description, result, expected in scenario(site):
                 observations[description] = result, expected
@@ -396,8 +401,9 @@ def observe(scenario, product):
 
 def passes(scenario, ours, etcd):
     found, failure, logs = observe(scenario, ours)
-    reference, etcd_failure, etcd_logs = observe(scenario, etcd)
-    if not etcd_failure and not reference[FORMS][0]:
+    compared = scenario not in GATEHOUSE_ONLY
+    reference, etcd_failure, etcd_logs = observe(scenario, etcd) if compared else ({}, "", "")
+    if compared and not etcd_failure and not reference[FORMS][0]:
         etcd_failure = "its cluster does not form"
     failed = bool(failure)
     print(scenario.__name__)
@@ -405,7 +411,8 @@ def passes(scenario, ours, etcd):
         theirs = reference.get(description, (None,))[0]
         worse = result < expected or (theirs is not None and result < theirs)
         failed |= worse
-        print(f"  {'FAILED' if worse else 'ok':7}{description}: {result}; etcd: {'not reached' if theirs is None else theirs}")
+        comparison = f"; etcd: {'not reached' if theirs is None else theirs}" if compared else ""
+        print(f"  {'FAILED' if worse else 'ok':7}{description}: {result}{comparison}")
     if failure:
         print(f"  FAILED on Gatehouse: {failure}")
     if etcd_failure:
