@@ -38,12 +38,9 @@ class Node::Routers {
     background_.wait();  // its jobs post to the loops
   }
 
-  // Soon, on the loops' threads.
+  // Takes effect in a later turn of the first loop, and then for all loops.
   void set_endpoints(size_t route, const std::vector<std::string>& endpoints) {
-    for (size_t i = 0; i < threads_.size(); ++i) {
-      threads_[i].post(
-          [this, i, route, endpoints] { routers_[i]->set_endpoints(route, endpoints); });
-    }
+    threads_[0].post([this, route, endpoints] { first().set_endpoints(route, endpoints); });
   }
   // From the first loop's thread: it has what a proxy has only once.
   Router& first() { return *routers_.front(); }

@@ -30,12 +30,10 @@ bool waits_for_other_clients(std::string_view path) {
 }
 
 net::TcpDialerOptions dialer_options(const RouteOptions& options,
-                                     const tls::ReloadingContext* context,
-                                     bool identifies_server = false) {
+                                     const tls::ReloadingContext* context) {
   net::TcpDialerOptions dialer{.proxy_variable = net::ProxyVariable::kHttps};
   dialer.timeout_ms = options.connect_timeout_ms;
   dialer.reloading_tls = context;
-  dialer.identifies_server = identifies_server;
   dialer.server_name = options.tls_server_name;
   return dialer;
 }
@@ -107,9 +105,6 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
       clear_(loop, dialer_options(options, nullptr)),
       tls_(loop, dialer_options(options, shared.member_tls.get())),
       http_tls_(loop, dialer_options(options, shared.member_http_tls.get())),
-      fallback_clear_(loop, dialer_options(options, nullptr, /*identifies_server=*/true)),
-      fallback_tls_(loop,
-                    dialer_options(options, shared.member_tls.get(), /*identifies_server=*/true)),
       server_metrics_(shared.registry),
       call_log_(server_metrics_, shared.logger),
       server_(options.server,
@@ -119,17 +114,14 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           [this](const std::string& address) -> net::Dialer& { return dialer_for(address, tls_); },
           [&] {
             upstream::Options upstream = options.upstream;
-            upstream.shared_probes = &shared.probes;
+            upstream.table = &shared.endpoints;
             upstream.voucher = shared.voucher.get();
             if (shared.account) upstream.account = &*shared.account;
-            if (shared.call_limits) upstream.call_limits = &*shared.call_limits;
             upstream.connection_for = [this](const std::string& address) {
               return connection_for(address);
             };
-            upstream.fallback_dialer_for = [this](const std::string& address) -> net::Dialer* {
-              if (!has_host_name(address)) return nullptr;
-              return speaks_tls(address, options_.tls_unless_stated) ? &fallback_tls_
-                                                                     : &fallback_clear_;
+            upstream.name_dialer_for = [this](const std::string& address) {
+              return has_host_name(address) ? &dialer_for(address, tls_) : nullptr;
             };
             return upstream;
           }(),
@@ -156,10 +148,11 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           }()),
       own_calls_(upstream_, {.repeat = upstream::Repeat::kNever, .own = true}),
       own_watches_(upstream_, {.stream = true, .repeat = upstream::Repeat::kNever, .own = true}),
-      admin_{upstream_,
-             [this](const std::string& address) -> net::Dialer& {
-               return dialer_for(address, http_tls_);
-             },
+      http_dialer_(upstream_,
+                   [this](const std::string& address) -> net::NameDialer& {
+                     return dialer_for(address, http_tls_);
+                   }),
+      admin_{upstream_, http_dialer_,
              shared.process.shutting_down} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
@@ -204,7 +197,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                          options.key_namespace + options.v2->prefix);
     }
   }
-  if (options.member_sync_interval_ms > 0) {
+  if (options.member_sync_interval_ms > 0 && options.upstream.first_loop) {
     member_sync_ =
         std::make_unique<upstream::MemberSync>(upstream_, options.member_sync_interval_ms);
   }
@@ -291,7 +284,7 @@ std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& st
   return etcd::start_cluster_services(stream, as_proxy_, services.prefix, services.domain);
 }
 
-net::Dialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {
+net::TcpDialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {
   return speaks_tls(address, options_.tls_unless_stated) ? over_tls : clear_;
 }
 

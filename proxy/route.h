@@ -40,8 +40,9 @@
 #include "proxy/rest/targets.h"
 #include "proxy/services/services.h"
 #include "proxy/upstream/account.h"
+#include "proxy/upstream/endpoint_table.h"
 #include "proxy/upstream/member_sync.h"
-#include "proxy/upstream/shared_probes.h"
+#include "proxy/upstream/preferred_dialer.h"
 #include "proxy/upstream/upstream.h"
 #include "proxy/usage/service.h"
 
@@ -49,7 +50,7 @@ namespace gatehouse::proxy {
 
 struct RouteOptions {
   std::vector<std::string> hosts;  // whose requests are its own; canonical
-  upstream::Options upstream;  // connection_for, account and call_limits are the route's to fill
+  upstream::Options upstream;  // the route adds its dialers, account, voucher and table
   rpc::SubchannelOptions connection;
   services::Options services;
   rpc::ServerLimits server;
@@ -82,7 +83,7 @@ struct Shared {
   std::optional<metrics::Registry> own_registry;
   metrics::Registry& registry;
   const upstream::Metrics upstream_metrics{registry};
-  upstream::SharedProbes probes;
+  upstream::EndpointTable endpoints;
   const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest"};
   usage::RouteUsage usage;
   mirror::Mirrors mirrors;
@@ -91,7 +92,6 @@ struct Shared {
   std::unique_ptr<mirror::CopyDirectory> mirror_copies;
   const mirror::Metrics mirror_metrics{registry};
   std::optional<services::Order> order;             // --experimental-serializable-ordering
-  std::optional<upstream::CallLimits> call_limits;  // of members, where there are any
   std::optional<upstream::Account> account;         // the proxy's own, where it has one
   std::unique_ptr<identity::Voucher> voucher;       // where certificates name users
   registration::Roster registered;                  // empty without --resolver-prefix
@@ -140,7 +140,7 @@ class Route {
 
  private:
   void show();
-  net::Dialer& dialer_for(const std::string& address, net::TcpDialer& over_tls);
+  net::TcpDialer& dialer_for(const std::string& address, net::TcpDialer& over_tls);
   rpc::SubchannelOptions connection_for(const std::string& address) const;
 
   loop::EventLoop& loop_;
@@ -150,9 +150,6 @@ class Route {
   net::TcpDialer clear_;
   net::TcpDialer tls_;
   net::TcpDialer http_tls_;
-  // See upstream::Options::fallback_dialer_for.
-  net::TcpDialer fallback_clear_;
-  net::TcpDialer fallback_tls_;
   rpc::ServerMetrics server_metrics_;
   CallLog call_log_;
   usage::Recorder recorder_{
@@ -184,6 +181,7 @@ class Route {
   upstream::Target own_watches_;
   etcd::PasswordTarget as_proxy_{loop_, own_calls_, tokens_};
   std::optional<v2keys::Expiry> v2_expiry_;
+  upstream::PreferredDialer http_dialer_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   std::unique_ptr<dns::Server> dns_;

@@ -47,7 +47,7 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
                                    "Requests rejected because no route matches their host.")) {
   for (const auto& shared : routes) {
     RouteOptions options = shared->options;
-    options.upstream.tell_health = index == 0;
+    options.upstream.first_loop = index == 0;
     options.feeds_mirrors = index == 0;
     options.ends_v2_nodes = index == 0;
     const std::string suffix = shared->name.empty() ? "" : ", " + shared->name;

@@ -66,7 +66,10 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.upstream.balancer = destination.balancer;
   route.upstream.slow_start_ms = ms(destination.slow_start_window);
   route.upstream.probe_interval_ms = ms(destination.health_check_interval);
-  route.upstream.probe_timeout_ms = ms(destination.health_check_interval);
+  // A long interval saves requests, and must not also delay the escape from a dead connection.
+  route.upstream.probe_timeout_ms =
+      std::min(route.upstream.probe_timeout_ms, route.upstream.probe_interval_ms);
+  route.upstream.max_calls = destination.max_requests_per_member;
   route.upstream.outage_wait_ms = ms(destination.outage_wait);
   route.connection = connection_options(destination);
   route.services.limits = {destination.max_send_bytes, destination.max_recv_bytes};
@@ -254,9 +257,6 @@ Result<Routes> load_routes(const Options& options, Process& process, env::FileSy
         std::make_unique<Shared>(process, std::move(name), std::move(route), mirrors));
     Shared& shared = *routes.back();
     if (destination.serializable_ordering) shared.order.emplace(shared.registry);
-    if (destination.max_requests_per_member > 0) {
-      shared.call_limits.emplace(destination.max_requests_per_member);
-    }
     GATEHOUSE_RETURN_IF_ERROR(open_mirror_copies(destination, files, shared));
     if (!destination.user.empty()) shared.account.emplace(destination.user, destination.password);
     if (!destination.user_token_key.empty()) {

@@ -278,6 +278,7 @@ Abort Http2Core::abort_for(const Http2Stream& stream, ErrorCode code) const {
                           "stream reset by the " + std::string(peer_name()) + ": " + name);
   } else if (refused && options_.side == Side::kClient) {
     abort.status = unavailable(goaway_text_.empty() ? "connection is closing" : goaway_text_);
+    abort.crossed_goaway = !goaway_text_.empty() && peer_verdict_.ok();
   } else {
     abort.status = internal_error(
         "the " + std::string(peer_name()) + " broke HTTP/2, stream reset: " + name +

@@ -2,10 +2,8 @@
 // so that tests and simulation can put a network of their own behind it (net::MemoryNetwork).
 #pragma once
 
-#include <cstddef>
 #include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "common/base/result.h"
@@ -19,8 +17,8 @@ class Dial {
  public:
   virtual ~Dial() = default;
 
-  // After a direct connection to a host name: all IP addresses of that name. Otherwise empty.
-  virtual std::vector<std::string> resolved_ips() const { return {}; }
+  // After success: the server has a verified certificate for exactly the address's host name.
+  virtual bool certifies_name() const { return false; }
 };
 
 class Dialer {
@@ -34,13 +32,21 @@ class Dialer {
   // destroyed first. Errors are Unavailable and name the address: "dial 127.0.0.1:2379: connection
   // refused".
   virtual std::unique_ptr<Dial> dial(const std::string& address, Done done) = 0;
+};
 
-  // Like dial(), but successive turns begin at successive IP addresses of a host name, instead of
-  // the preferred one.
-  virtual std::unique_ptr<Dial> dial_in_turn(const std::string& address, size_t /*turn*/,
-                                             Done done) {
-    return dial(address, std::move(done));
-  }
+// For callers that connect to each IP address of a host name separately.
+class NameDialer : public Dialer {
+ public:
+  using Resolved = UniqueFunction<void(Result<std::vector<std::string>> ips)>;
+
+  // Looks up the host name of `address`. `done` gets at least one IP address, or an error. It comes
+  // as that of dial() does.
+  virtual std::unique_ptr<Dial> resolve(const std::string& address, Resolved done) = 0;
+
+  // As dial(), but with the outcome of the caller's lookup: one IP address, the error, or "" if the
+  // lookup is still running. Without an IP address, only an HTTP proxy can reach the server.
+  virtual std::unique_ptr<Dial> dial_at(const std::string& address, const Result<std::string>& ip,
+                                        Done done) = 0;
 };
 
 }  // namespace gatehouse::net

@@ -74,10 +74,13 @@ struct DialTarget {
   bool certificate_may_prove = false;
   ServerCheck check;
   uint32_t unacknowledged_ms = 0;
-  std::optional<size_t> turn;  // see Dialer::dial_in_turn()
-  std::vector<std::string> resolved_ips;
+  std::optional<Result<std::string>> given_ip;  // see NameDialer::dial_at()
   std::string ip;  // the first that the name has resolved to here
 };
+
+std::string host_of(const Address& address) {
+  return address.host.empty() ? "localhost" : address.host;
+}
 
 // Null if the address is reached in clear text.
 Result<MakeTls> choose_tls(const TcpDialerOptions& options, const Address& address) {
@@ -118,7 +121,12 @@ class DialPath {
       const Result<loop::SocketAddress> path = loop::SocketAddress::unix_path(hop.path);
       return path.ok() ? connect({*path}) : finish(path.status());
     }
-    const std::string host = hop.host.empty() ? "localhost" : hop.host;
+    std::string host = host_of(hop);
+    if (!proxy_ && target_.given_ip) {
+      if (!target_.given_ip->ok()) return finish(target_.given_ip->status());
+      host = **target_.given_ip;
+      if (host.empty()) return;
+    }
     if (Result<loop::SocketAddress> ip = loop::SocketAddress::ip(host, hop.port); ip.ok()) {
       return connect({*ip});
     }
@@ -145,6 +153,7 @@ class DialPath {
   }
 
   bool remembered() const { return remembered_; }
+  bool certifies_name() const { return engine_ != nullptr && check_certified_name().ok(); }
   bool connected() const { return stream_ != nullptr; }
   bool succeeded() const { return outcome_ && outcome_->ok(); }
   bool failed() const { return outcome_ && !outcome_->ok(); }
@@ -164,16 +173,6 @@ class DialPath {
 
   void on_resolved(Resolved addresses) {
     if (!addresses.ok()) return finish(addresses.status());
-    if (!proxy_) {
-      target_.resolved_ips.clear();
-      for (const auto& each : *addresses) target_.resolved_ips.push_back(each.host());
-    }
-    if (target_.turn) {
-      // Nameservers rotate their answers too.
-      std::ranges::sort(*addresses, {}, &loop::SocketAddress::host);
-      const auto first = static_cast<ptrdiff_t>(*target_.turn % addresses->size());
-      std::rotate(addresses->begin(), addresses->begin() + first, addresses->end());
-    }
     connect(*std::move(addresses));
   }
 
@@ -253,12 +252,12 @@ class DialPath {
 class TcpDial final : public Dial {
  public:
   TcpDial(loop::EventLoop& loop, const TcpDialerOptions& options, const std::string& text,
-          std::optional<size_t> turn, Dialer::Done done)
+          std::optional<Result<std::string>> ip, Dialer::Done done)
       : loop_(loop),
         context_("dial " + text),
         done_(std::move(done)),
         timer_(loop, [this] { advance(); }) {
-    target_.turn = turn;
+    target_.given_ip = std::move(ip);
     target_.source = options.source;
     target_.deadline_ms = loop.now_ms() + options.timeout_ms;
     target_.min_handshake_ms = options.min_handshake_ms;
@@ -274,7 +273,7 @@ class TcpDial final : public Dial {
     direct_->start();
   }
 
-  std::vector<std::string> resolved_ips() const override { return target_.resolved_ips; }
+  bool certifies_name() const override { return certifies_name_; }
 
  private:
   using Way = KnownWays::Way;
@@ -305,6 +304,7 @@ class TcpDial final : public Dial {
   void advance() {
     if (direct_->succeeded()) {
       if (proxy_) KnownWays::instance().note(target_.address, Way::kDirect);
+      certifies_name_ = direct_->certifies_name();
       return finish(direct_->take_stream());
     }
     if (tunneled_ && tunneled_->succeeded()) {
@@ -312,7 +312,7 @@ class TcpDial final : public Dial {
       if (!direct_->failed() && !direct_->connected()) {
         KnownWays::instance().note(target_.address, Way::kTunneled);
       }
-      target_.resolved_ips.clear();
+      certifies_name_ = tunneled_->certifies_name();
       return finish(tunneled_->take_stream());
     }
     // A peer's closed port is reported at once: a founder relies on being dialed again soon.
@@ -353,6 +353,7 @@ class TcpDial final : public Dial {
   DialTarget target_;
   std::optional<Result<HttpProxy>> proxy_;
   bool may_tunnel_ = false;
+  bool certifies_name_ = false;
   env::Timer timer_;
   std::optional<DialPath> direct_;
   std::optional<DialPath> tunneled_;
@@ -370,8 +371,26 @@ std::unique_ptr<Dial> TcpDialer::dial(const std::string& address, Done done) {
   return std::make_unique<TcpDial>(loop_, options_, address, std::nullopt, std::move(done));
 }
 
-std::unique_ptr<Dial> TcpDialer::dial_in_turn(const std::string& address, size_t turn, Done done) {
-  return std::make_unique<TcpDial>(loop_, options_, address, turn, std::move(done));
+std::unique_ptr<Dial> TcpDialer::resolve(const std::string& address, Resolved done) {
+  struct Lookup final : Dial {
+    std::unique_ptr<loop::Attempt> attempt;
+  };
+  const Result<Address> parsed = parse_address(address);
+  CHECK_MSG(parsed.ok() && parsed->kind == Address::Kind::kTcp, "an address without a host");
+  auto lookup = std::make_unique<Lookup>();
+  lookup->attempt = loop::resolve(
+      loop_, host_of(*parsed), parsed->port,
+      [done = std::move(done)](const Result<std::vector<loop::SocketAddress>>& found) mutable {
+        if (!found.ok()) return done(found.status());
+        std::vector<std::string> ips(found->size());
+        std::ranges::transform(*found, ips.begin(), &loop::SocketAddress::host);
+        done(std::move(ips));
+      });
+  return lookup;
+}
+
+std::unique_ptr<Dial> TcpDialer::dial_at(const std::string& address, const Result<std::string>& ip, Done done) {
+  return std::make_unique<TcpDial>(loop_, options_, address, ip, std::move(done));
 }
 
 }  // namespace gatehouse::net

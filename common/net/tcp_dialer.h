@@ -62,13 +62,14 @@ struct TcpDialerOptions {
 };
 
 // Addresses are those of parse_address(). With a TLS context everything but http:// goes over TLS.
-class TcpDialer final : public Dialer {
+class TcpDialer final : public NameDialer {
  public:
   // The loop must outlive the dialer, the dialer its Dials.
   TcpDialer(loop::EventLoop& loop, TcpDialerOptions options);
 
   std::unique_ptr<Dial> dial(const std::string& address, Done done) override;
-  std::unique_ptr<Dial> dial_in_turn(const std::string& address, size_t turn, Done done) override;
+  std::unique_ptr<Dial> resolve(const std::string& address, Resolved done) override;
+  std::unique_ptr<Dial> dial_at(const std::string& address, const Result<std::string>& ip, Done done) override;
 
  private:
   loop::EventLoop& loop_;

@@ -29,6 +29,9 @@ struct CallResult {
   Status status;
   Metadata trailing;
   Executed executed = Executed::kNo;
+  // The server closed the connection in order before the call arrived, as nginx does after every
+  // 1,000 requests. The call was not executed.
+  bool crossed_goaway = false;
 };
 
 struct CallOptions {

@@ -345,6 +345,7 @@ void HttpCall::on_abort(const http::Abort& abort) {
   stream_ = nullptr;
   CallResult result;
   result.executed = abort.surely_not_processed ? Executed::kNo : Executed::kMaybe;
+  result.crossed_goaway = abort.crossed_goaway;
   if (abort.by_peer_reset) {
     const StatusCode code = http::status_code_of(abort.code);
     const bool late = deadline_ms_ && executor_.now_ms() >= *deadline_ms_;

@@ -85,6 +85,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
     });
   }
   void admit();
+  void refuse_unverified(const Status& why);
   void fail_waiting(const Status& why);
   void connect_now();
   void drain();
@@ -95,10 +96,6 @@ class Subchannel::Impl final : public HttpCall::Owner,
                        [](const Connection& each) { return each.link->uploading(); });
   }
 
-  void reset_backoff() {
-    backoff_.reset();
-    quick_loss_ = false;
-  }
   ChannelState state() const { return state_; }
   const Status& last_error() const { return last_error_; }
   const std::string& address() const { return address_; }
@@ -251,6 +248,14 @@ void Subchannel::Impl::admit() {
     if (connection.was_ready) connection.verified = true;
   }
   open_waiting();
+}
+
+void Subchannel::Impl::refuse_unverified(const Status& why) {
+  for (Connection& connection : connections_) {
+    if (connection.verified || !std::exchange(connection.was_ready, false)) continue;
+    quick_loss_ = true;  // so that the pauses grow although each attempt connects
+    connection.link->close(why);
+  }
 }
 
 bool Subchannel::Impl::try_open(HttpCall& call, std::string_view path, const Metadata& metadata,
@@ -540,9 +545,9 @@ bool Subchannel::accepts_calls() const { return impl_->accepts_calls(); }
 bool Subchannel::has_unverified() const { return impl_->has_unverified(); }
 CallTarget& Subchannel::unverified() { return *impl_; }
 void Subchannel::admit() { impl_->admit(); }
+void Subchannel::refuse_unverified(const Status& why) { impl_->refuse_unverified(why); }
 void Subchannel::fail_waiting(const Status& why) { impl_->fail_waiting(why); }
 void Subchannel::connect_now() { impl_->connect_now(); }
-void Subchannel::reset_backoff() { impl_->reset_backoff(); }
 void Subchannel::drain() { impl_->drain(); }
 size_t Subchannel::end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms) {
   return impl_->end_silent(since_ms, why, linger_ms);

@@ -116,14 +116,13 @@ class Subchannel final : public CallTarget {
   CallTarget& unverified();
   // Opens that connection to all calls.
   void admit();
+  // Closes that connection, which counts as an attempt that has failed with `why`.
+  void refuse_unverified(const Status& why);
   // Ends the waiting calls with `why` and Executed::kNo.
   void fail_waiting(const Status& why);
 
   // Connects if it is idle, and skips what is left of a back-off delay.
   void connect_now();
-
-  // The next delay is the first again, as after a success.
-  void reset_backoff();
 
   // Takes no new calls into its connections, lets those under way finish, then goes idle. A pending
   // connection attempt is canceled, which does not count as a failure.

@@ -85,7 +85,7 @@ class Fetch final : public Waiting {
       : Waiting(the_stream) {
     const std::string address = parts.upstream.preferred_address();
     get_ = std::make_unique<httpio::OneRequest>(
-        parts.upstream.executor(), parts.http_dialer_for(address), address,
+        parts.upstream.executor(), parts.http_dialer, address,
         httpio::OneRequest::Content{.path = std::move(path), .timeout_on_silence = true},
         kFetchTimeoutMs, [this](Result<httpio::Response> response) {
           if (!response.ok()) {

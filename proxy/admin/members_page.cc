@@ -71,7 +71,7 @@ class Statuses final : public http::StreamHandler {
       content.headers.add("authorization", token);
     }
     return std::make_unique<httpio::OneRequest>(parts_.upstream.executor(),
-                                                parts_.http_dialer_for(address), address,
+                                                parts_.http_dialer, address,
                                                 std::move(content), timeout_ms, std::move(done));
   }
 

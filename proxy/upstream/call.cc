@@ -14,13 +14,6 @@
 namespace gatehouse::upstream {
 namespace {
 
-// The server closed the connection in order before the call arrived, as nginx does after every
-// 1,000 requests.
-bool crossed_goaway(const rpc::CallResult& result) {
-  return result.executed == rpc::Executed::kNo &&
-         result.status.message().find("GOAWAY NO_ERROR") != std::string::npos;
-}
-
 // etcd's gRPC proxy passes on the members' errors with the code Unknown. These are the ones that
 // the proxy's own calls act on.
 Status with_members_code(const Status& status) {
@@ -88,7 +81,7 @@ bool Call::hold() {
   if (held_) held_->memory.reset();
   client_memory::OptionalHold memory = client_memory::try_hold(bytes);
   const bool full = memory == nullptr;
-  if (full && upstream_.hold_timer_.armed()) return false;  // a member may be about to answer
+  if (full && upstream_.awaits_first_choice()) return false;  // a member may be about to answer
   if (!held_) held_ = std::make_unique<Held>(*this);
   held_->memory = std::move(memory);
   if (full) {
@@ -132,8 +125,9 @@ void Call::start_attempt(Endpoint& endpoint) {
   started_us_ = upstream_.executor().now_us();
   // The member may have been restarted on other data, and the call would arrive before the probe.
   const ReportedHistory& reported = endpoint.history();
+  const HistoryChoice& choice = upstream_.list_.choice();
   const uint64_t expected =
-      reported.current() ? upstream_.history_.id() : upstream_.history_.expected_id();
+      reported.current() ? choice.id() : choice.expected_id();
   rpc::CallTarget& target =
       endpoint.connection().target({.lasting = kind_.stream, .urgent = for_leader_});
   if (expected == 0 || (reported.current() && reported.id() == expected)) {
@@ -196,6 +190,8 @@ void Call::send(std::string_view message) {
       answered();
     }
   }
+  // The stream is about to be moved, and the former cluster must get nothing more.
+  if (responding_ && upstream_.is_changing_history() && is_established()) return;
   if (attempt_) return attempt_->send(message);
   if (held_ && held_->refusal.ok() && !hold()) wake();
 }
@@ -273,21 +269,21 @@ void Call::on_finish(const rpc::CallResult& result) {
   if (safe_to_repeat(kept) && hold()) return;
   if (token_may_be_too_new(kept) && repeat(/*usable_only=*/true)) return;
   // That is no sign of overload, so it needs no budget, and the same endpoint may serve it.
-  if (crossed_goaway(kept) && may_repeat(kept)) {
+  if (kept.crossed_goaway && may_repeat(kept)) {
     upstream_.metrics_.retries.add();
     if (repeat()) return;
     Endpoint* const again = upstream_.pick(kind_, for_leader_, {});
     return again != nullptr ? start_attempt(*again) : handler_.on_finish(kept);
   }
   // A direct client would not have noticed an attempt that found no connection.
-  const bool free =
-      options_.wait_for_ready && kept.executed == rpc::Executed::kNo && !endpoint_->reachable();
+  const bool free = kept.executed == rpc::Executed::kNo &&
+                    (endpoint_->leaving() || (options_.wait_for_ready && !endpoint_->reachable()));
   if (!may_repeat(kept) || !(free || spend_retry()) || !repeat()) handler_.on_finish(kept);
 }
 
 bool Call::other_endpoint_may_vote() const {
   return std::ranges::any_of(upstream_.endpoints_, [this](const auto& other) {
-    return other.get() != endpoint_ && other->rank() != Endpoint::Rank::kLearner;
+    return other.get() != endpoint_ && other->rank() != Rank::kLearner;
   });
 }
 
@@ -301,7 +297,7 @@ bool Call::token_may_be_too_new(const rpc::CallResult& result) const {
 bool Call::repeat(bool usable_only) {
   tried_.push_back(endpoint_);
   Endpoint* const next = upstream_.pick(kind_, for_leader_, tried_);
-  if (next == nullptr || (usable_only && next->rank() > Endpoint::Rank::kRecovering)) return false;
+  if (next == nullptr || (usable_only && next->rank() > Rank::kRecovering)) return false;
   start_attempt(*next);
   return true;
 }

@@ -96,6 +96,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   bool repeat(bool usable_only = false);
   void answered();
   bool is_keep_alive() const { return kind_.stream && path_.ends_with("/LeaseKeepAlive"); }
+  bool is_established() const { return kind_.stream && responding_ && movable(); }
   bool is_write() const { return !kind_.stream && kind_.repeat == Repeat::kNever; }
   // Lock and Campaign are balanced as streams, but like writes, they cannot be repeated or resumed.
   bool waits_for_lock() const;

@@ -1,33 +1,29 @@
-// Endpoint: one member as seen from one loop: its connection, whether it answers, how busy it is.
-//
-// Health comes from answers. A connection that breaks is known at once. A member that is connected
-// and does not answer (stopped, cut off, without a leader) is found by calls that end without an
-// answer, and by the probe: Maintenance.Status every probe interval. Only a probe that is answered
-// brings it back. When nothing at all comes from it after a probe, its connections are ended: calls
-// and streams under way there hear of it as of a member that has died. One that answers its probes
-// and fails its calls is ejected for a while. One that answers but has fallen behind the others is
-// found by the LagMonitor.
-//
-// If all members are silent, the network may only be interrupted. Calls that cannot be repeated
-// then stay on the old connection, as a direct client's would, while a new one is dialed.
-//
-// On a slow link, one client's downloads would delay the others' renewals and writes by seconds.
-// While they delay the probe, those calls and the probes use a connection of their own.
+// Endpoint: one loop's connection to one row of the EndpointList, and the calls on it. What it
+// learns about the server goes into the list, and it takes the member's health from there.
 //
 // An address may lead to another server at any time. A new connection therefore carries only probes
 // until its server has identified itself and the HistoryChoice accepts it. A connection to a
-// foreign server is replaced once per probe interval, which resolves the name again
-// (endpoint_identity.cc).
+// foreign server is replaced once per probe interval (endpoint_identity.cc).
 //
-// While all is well, the loops share one routine probe (shared_probes.h). A connection with streams
-// or slow calls is still probed itself: nothing else would show that it alone has died.
+// A connection that breaks is noticed at once. A member that is connected but does not serve is
+// found by the probe, Maintenance.Status (endpoint_probes.cc). One loop sends it for all. Only a
+// connection with streams or slow calls is also probed itself, because nothing else would show that
+// it alone has died. If nothing at all arrives after a probe, the connection is closed. If all
+// members are silent, the network may only be interrupted. Calls that cannot be repeated then stay
+// on the old connection, as a direct client's would, while a new one is dialed.
+//
+// On a slow link, one client's downloads would delay the others' renewals and writes by seconds.
+// While they delay the probe, those calls and the probes use a connection of their own.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/debug/part.h"
@@ -35,16 +31,14 @@
 #include "common/log/log.h"
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
-#include "proxy/upstream/address_survey.h"
 #include "proxy/upstream/answer_time.h"
-#include "proxy/upstream/call_limits.h"
 #include "proxy/upstream/endpoint_dialer.h"
-#include "proxy/upstream/history_choice.h"
+#include "proxy/upstream/endpoint_list.h"
+#include "proxy/upstream/health.h"
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
-#include "proxy/upstream/shared_probes.h"
 #include "proxy/upstream/status_probe.h"
 #include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
@@ -55,24 +49,36 @@ class Call;
 
 class Endpoint final : private rpc::Subchannel::Listener {
  public:
-  // A slow disk catches up between writes. Its member is avoided for this long after it did.
-  static constexpr uint64_t kRecoveryMs = 5000;
+  // A dead stream looks like a quiet one, so its connection is probed at least this often. With the
+  // probe's timeout, a mirror moves within the six seconds for which deployments wait after a drain.
+  static constexpr uint64_t kStreamProbeMs = 3000;
   // Even an idle connection is probed once in this many intervals, so that firewalls keep it.
   static constexpr uint64_t kMaxSharedIntervals = 30;
   // The bypass opens when a probe is this late, and closes when downloads have paused for so long.
   static constexpr uint64_t kBypassAfterMs = 250;
   static constexpr uint64_t kBypassIdleMs = 2000;
 
-  Endpoint(Upstream& upstream, std::string address);
+  // `id` is in the upstream's copy of the list.
+  Endpoint(Upstream& upstream, EndpointId id);
 
-  // It is no member any more and gets no calls; those under way go on.
-  void leave();
-
-  const std::string& address() const { return address_; }
+  const EndpointId& id() const { return id_; }
+  const std::string& address() const { return id_.name; }
   rpc::Subchannel& connection() { return connection_; }
   TokenRefresher& tokens() { return tokens_; }
-  EndpointMetrics& metrics() { return metrics_; }
 
+  // --- The list.
+  // Takes over what the upstream's copy says. It neither moves calls nor changes the connection.
+  void read_list();
+  // Does the rest: admits or refuses calls, and asks for a report that the list lacks.
+  void follow_list();
+  // Returns true once after the server has turned out to be corrupt or foreign.
+  bool take_wrong_data() { return std::exchange(found_wrong_data_, false); }
+  // It gets no more calls and no longer reports to the list. Its calls continue.
+  void leave();
+  bool leaving() const { return leaving_; }
+  bool spare() const { return spare_; }
+
+  // --- The connection.
   // It has a connection that is open to calls.
   bool connected() const { return admitted_ && connection_.state() == rpc::ChannelState::kReady; }
   // The same, but already false while the calls of a lost connection are being ended.
@@ -85,55 +91,52 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void on_response() {
     if (number_ == kAnyConnection) renumber();
   }
-
-  // Lower is better; calls go to the best there is. kUnknown: connected, and not yet asked whether
-  // it serves. A learner refuses nearly everything, so it comes after members that cannot be
-  // reached: it is called only when it is all there is. A corrupt member is not even a last resort,
-  // unless all are corrupt. A foreign one has another history than the chosen one, and is never
-  // used.
-  enum class Rank : uint8_t {
-    kServing,
-    kUnknown,
-    kRecovering,
-    kEjected,
-    kImpaired,
-    kSilent,
-    kConnecting,
-    kBroken,
-    kLearner,
-    kCorrupt,
-    kForeign,
-  };
-  Rank rank() const;
   // If it is broken, but has answered another loop since it failed, this skips the backoff and lets
   // calls wait for the new connection.
   void redial_if_reachable();
-  // It said so, at most a probe interval ago.
-  bool leads() const { return status_ && status_->leads(); }
-  uint64_t term() const { return status_ ? status_->term : 0; }
-  // The response to the last probe; empty if it failed or was refused.
-  const std::optional<MemberStatus>& status() const { return status_; }
-  const ReportedHistory& history() const { return history_; }
-  // Appends its votes in the HistoryChoice: history(), and those of an AddressSurvey.
-  void add_reports(std::vector<ReportedHistory>& reports) const;
-  // It has neither answered nor failed yet.
-  bool awaits_first_probe() const { return awaits_first_probe_; }
-  // Admits or refuses calls as the HistoryChoice says. Returns true if it has become foreign.
-  bool apply_choice();
+  const ReportedHistory& history() const { return identity_.history; }
+
+  // --- The member.
+  Rank rank() const {
+    return rank_of({connection_.state(), admitted_, probed_, foreign_, ejected_}, health_,
+                   executor_.now_ms());
+  }
+  bool healthy() const;
+  // The response to the last probe; null if that has failed or was refused.
+  const MemberStatus* status() const {
+    return probed_ && health_.status ? &*health_.status : nullptr;
+  }
+  bool leads() const { return status() != nullptr && status()->leads(); }
+  uint64_t term() const { return status() != nullptr ? status()->term : 0; }
+  void eject(const Status& why);
+  void tell(debug::Part& part) const;
 
   // --- For the LagMonitor.
-  bool lagging() const { return lagging_; }
-  bool impaired() const { return lagging_ || stalled_; }
+  bool lagging() const { return health_.lagging; }
+  bool stalled() const { return health_.stalled; }
+  bool impaired() const { return health_.impaired(); }
   // Its applied index or revision has grown within LagMonitor::kLagMs, or may have: the Status
   // that would tell is still to come, and the member has not fallen silent.
   bool making_progress() const;
   // How long the last answered probe took.
-  uint64_t status_took_ms() const { return status_took_us_ / 1000; }
-  void set_lagging(bool lagging) { set_impairment(lagging, stalled_); }
+  uint64_t status_took_ms() const { return health_.took_us / 1000; }
+  void set_lagging(bool lagging);
   ReadProbe& read_probe() { return read_probe_; }
   void send_read_probe();
   // Asks for Status in the next turn, unless that call is in flight.
   void probe_soon();
+
+  // --- The calls (endpoint_calls.cc).
+  uint32_t priority() const { return place_.priority; }
+  size_t calls() const { return calls_; }
+  size_t streams() const { return streams_; }
+  Load load(size_t index) const;
+  bool busy() const { return calls_ + streams_ > 0; }
+  // It has as many calls as it may on all loops. Loops that look at the same moment may exceed the
+  // limit by one call each.
+  bool full() const {
+    return all_calls_ && all_calls_->load(std::memory_order_relaxed) >= options_.max_calls;
+  }
   // Of the calls that another member could serve.
   struct Backlog {
     bool movable = false;  // there are some
@@ -148,28 +151,13 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // The same for calls that this member has forwarded to a leader that was then replaced. etcd
   // neither repeats nor fails those until its own timeout of 7 s.
   void end_orphaned_calls();
-
-  void tell(debug::Part& part) const;
-
-  uint32_t priority() const { return place_.priority; }
-  size_t calls() const { return calls_; }
-  size_t streams() const { return streams_; }
-  Load load(size_t index) const {
-    return {.index = index,
-            .calls = calls_,
-            .streams = streams_,
-            .speed = answer_time_.speed(),
-            .weight = place_.weight,
-            .priority = place_.priority,
-            .since_ms = since_ms_};
-  }
-  bool busy() const { return calls_ + streams_ > 0; }
-  // It has as many calls as it may, those of other loops counted.
-  bool full() const { return call_limit_ != nullptr && call_limit_->full(); }
+  // The same for the streams that a server has answered, after the choice of history has changed.
+  // They may be on an earlier connection than the one that history() describes.
+  void end_established_streams();
 
   void on_call_started(Call& call);
-  // `result` is null when the client gave the call up. True:
-  // it fails its calls, which its upstream may want to eject it for.
+  // `result` is null if the client has canceled the call. Returns true if so many calls have failed
+  // that the endpoint should be ejected.
   bool on_call_ended(Call& call, const rpc::CallResult* result);
   // It has answered a write at this revision.
   void on_written(int64_t revision) { note_progress(revision_, static_cast<uint64_t>(revision)); }
@@ -177,52 +165,50 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void on_applied();
   // A response, or a part of one, has arrived.
   void on_received() { received_ms_ = executor_.now_ms(); }
-  void eject(const Status& why);
 
  private:
   void on_subchannel_state(rpc::Subchannel& connection, rpc::ChannelState state,
                            const Status& why) override;
+  // Changes the health in the list, or only the endpoint's copy if the list does not have it.
+  // With `report`, the list gets the server's identity in the same step.
+  void change_health(const std::function<void(Health&)>& edit, bool report = false);
+  void set_health(const Health& health);
+  bool has_wrong_data() const { return health_.corrupt || foreign_; }
+  // Why an impaired, corrupt or foreign member is avoided.
+  std::string fault() const;
+  Status not_answered(std::string_view why) const;
+  void log_fault() const;
+  void log_connection_failure();
+  bool logs() const { return options_.first_loop && !leaving_ && !spare_; }
+
+  // endpoint_identity.cc
+  Result<std::string> on_dial();
   void on_unverified_connection() override;
   // Records which server has answered a probe. Returns false if the answer must be ignored.
   bool identify(const StatusProbe::Answer& answer);
-  bool is_same_server(const ReportedHistory& report, uint64_t member_id) const;
-  // Returns false if other addresses of the name must be asked before this report counts.
-  bool survey_addresses(const ReportedHistory& report);
+  bool is_trusted(const Identity& found);
+  void report_lost();
   void admit();
   // Closes the connections and opens a new one.
   void redial();
-  void on_connection_failed(const Status& why);
-  void probe();
-  SharedProbes::Key probe_key() const { return {address_, status_ ? status_->id : 0}; }
-  bool can_share_probes() const;
-  void publish_probe();
-  // Returns false if this loop has to probe by itself.
-  bool adopt_probe();
-  void on_probe_answer(const rpc::CallResult& result, std::string_view response);
-  // A probe had no answer.
+
+  // endpoint_probes.cc
+  void on_probe_timer();
+  uint64_t probe_due_ms() const;
+  uint64_t probe_slack_ms() const;
+  void arm_probe_timer();
+  void send_probe(uint64_t waited_ms);
+  void on_probe_answer(const StatusProbe::Answer& answer);
+  std::optional<ProbeResult> result_of(const StatusProbe::Answer& answer);
   void leave_if_silent();
   bool another_answers() const;
   void on_probe_late();
   void close_idle_bypass();
+
+  // endpoint_calls.cc
+  void move_calls(const Status& why, const std::function<bool(const Call&)>& selected);
   // Makes the keep-alive streams start again, on the connection that is now the right one.
   void move_keep_alives();
-  // What a probe has found.
-  void set_answering(bool answering, std::string_view why);
-
-  // Whether it gets calls while it is connected.
-  enum class Health : uint8_t {
-    kGood,  // until something says otherwise
-    kEjected,
-    kSilent,
-  };
-  void install(Health health);
-  void set_impairment(bool lagging, bool stalled);
-  void set_corrupt(bool corrupt);
-  bool has_wrong_data() const { return corrupt_ || foreign_; }
-  bool healthy() const { return health_ == Health::kGood && !impaired() && !has_wrong_data(); }
-  // Why an impaired, corrupt or foreign member is avoided.
-  std::string fault() const;
-  void report_fault();
   void note_progress(uint64_t& highest, uint64_t seen);
   // It is known that no election has taken place since the call started.
   bool in_same_term(const Call& call) const;
@@ -230,61 +216,66 @@ class Endpoint final : private rpc::Subchannel::Listener {
 
   Upstream& upstream_;
   env::Executor& executor_;
-  const std::string address_;
+  const EndpointId id_;
   const Options& options_;
   const Place place_;
-  CallLimits::Count* const call_limit_;  // null: any number
   const log::Logger logger_;
   EndpointMetrics metrics_;
-  bool tells_health_;
+  bool leaving_ = false;
+
+  // Copied from the list.
+  Health health_;
+  bool spare_ = false;
+  bool ejected_ = false;
+  bool foreign_ = false;
+  bool found_wrong_data_ = false;
+  const std::shared_ptr<std::atomic<uint32_t>> all_calls_;  // null: no limit
+
+  // The connection.
+  enum class Step : uint8_t {
+    kUnidentified,
+    kRedialing,        // the endpoint has closed the connection, whose report still counts
+    kAwaitingLookup,   // see EndpointList::trust()
+    kIdentified,       // identity_ describes the server of the newest connection
+  };
+  Step step_ = Step::kUnidentified;
+  Identity identity_;
   bool was_ready_ = false;
+  bool admitted_ = false;  // calls have been allowed since the subchannel became ready
+  bool probed_ = false;    // a probe has been answered since then
+  bool failure_logged_ = false;
+  std::optional<uint64_t> dialed_ms_;
   uint64_t failed_ms_ = 0;  // when the connection last became broken
-  bool awaits_first_probe_ = true;
-  bool identified_ = false;  // history_ describes the server of the newest connection
-  bool admitted_ = false;    // calls have been allowed since the subchannel became ready
-  bool redialing_ = false;   // the connection was closed by redial()
-  uint64_t connected_ms_ = 0;
-  uint64_t member_id_ = 0;    // as last reported; 0: unknown
-  std::string wrong_server_;  // found at the remembered address, and not logged yet
+  uint64_t since_ms_ = 0;   // when it was connected, or began to serve again
+  uint64_t number_ = kAnyConnection;
   EndpointDialer dialer_;
   rpc::Subchannel connection_;
   TokenRefresher tokens_{executor_, connection_};
-  uint64_t number_ = kAnyConnection;
+
+  // This loop's probes.
   ReadProbe read_probe_;
-  env::Timer probe_timer_;
   StatusProbe status_probe_;
+  env::Timer probe_timer_{executor_, [this] { on_probe_timer(); }};  // unarmed during a probe
+  env::Timer silence_timer_{executor_, [this] { leave_if_silent(); }};
+  env::Timer late_timer_{executor_, [this] { on_probe_late(); }};
+  bool must_probe_ = true;  // another loop's result will not do
   uint64_t probed_us_ = 0;
   uint64_t probed_ms_ = 0;
   uint64_t probe_ended_ms_ = 0;
-  uint64_t received_ms_ = 0;
-  // This loop's last result. Empty if that probe failed, or if the next one must not be skipped.
-  std::optional<SharedProbes::Probe> own_probe_;
   uint64_t unanswered_ms_ = 0;  // when the last probe without an answer was sent
-  env::Timer silence_timer_;
-  env::Timer late_timer_{executor_, [this] { on_probe_late(); }};
-  env::Timer ejection_timer_;
-  env::Timer recovery_timer_;  // armed while it is recovering
-  Health health_ = Health::kGood;
+
+  // The calls.
+  std::vector<Call*> in_flight_;
+  size_t calls_ = 0;
+  size_t streams_ = 0;
   Outlier outlier_;
+  env::Timer ejection_timer_;
   AnswerTime answer_time_;
-  uint64_t since_ms_ = 0;  // when it was connected, or its health became good again
-  bool known_ = false;     // a probe was answered
-  bool learner_ = false;
-  bool lagging_ = false;
-  bool stalled_ = false;
-  bool corrupt_ = false;
-  bool foreign_ = false;
-  ReportedHistory history_;
-  std::optional<AddressSurvey> survey_;  // while a sole endpoint leads to another cluster
-  std::optional<MemberStatus> status_;
-  uint64_t status_took_us_ = 0;
+  uint64_t received_ms_ = 0;
   // The highest seen on this connection. The revision is visible even if Status is refused.
   uint64_t applied_index_ = 0;
   uint64_t revision_ = 0;
   uint64_t progress_expires_ms_ = 0;
-  std::vector<Call*> in_flight_;
-  size_t calls_ = 0;
-  size_t streams_ = 0;
 };
 
 }  // namespace gatehouse::upstream

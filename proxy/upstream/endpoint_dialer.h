@@ -1,15 +1,13 @@
-// EndpointDialer: lets one endpoint reconnect while DNS fails. After a failed attempt it uses a
-// fallback dialer, which may connect to the name's last address. That address may have been reused,
-// so the endpoint must check that such a connection leads to the server that it knows. The
-// fallback begins at another address of the name each time.
+// EndpointDialer: dials one endpoint. If that is an address of a name, it connects to this address
+// only, and needs no lookup of its own.
 //
 // Thread: the dialers'.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "common/net/dialer.h"
 
@@ -17,52 +15,36 @@ namespace gatehouse::upstream {
 
 class EndpointDialer final : public net::Dialer {
  public:
-  // Both outlive it. `fallback` may be null.
-  EndpointDialer(net::Dialer& resolving, net::Dialer* fallback)
-      : resolving_(resolving), fallback_(fallback) {}
+  // `on_dial` is called for each attempt. It returns the argument of net::NameDialer::dial_at().
+  using OnDial = std::function<Result<std::string>()>;
 
-  // Allow the fallback only while the server can be recognized.
-  void allow_fallback(bool allowed) { allowed_ = allowed && fallback_ != nullptr; }
-  // Whether the newest connection may lead to a remembered address.
-  bool used_fallback() const { return used_fallback_; }
-  // The IP address of the newest connection, and all those of its name.
-  const std::string& ip() const { return ip_; }
-  const std::vector<std::string>& resolved_ips() const { return resolved_ips_; }
-  // The next attempt begins at the name's next address, instead of the preferred one.
-  void rotate() { rotates_ = true; }
+  // The dialers outlive it. `named` is null unless the endpoint has a host name.
+  EndpointDialer(net::Dialer& plain, net::NameDialer* named, OnDial on_dial)
+      : plain_(plain), named_(named), on_dial_(std::move(on_dial)) {}
+
+  bool has_host_name() const { return named_ != nullptr; }
+  // net::Dial::certifies_name() of the newest connection.
+  bool certified() const { return certified_; }
 
   // One attempt at a time.
   std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
-    const bool falls_back = allowed_ && failed_;
-    net::Dialer& dialer = falls_back ? *fallback_ : resolving_;
-    Done note = [this, falls_back, done = std::move(done)](auto stream) mutable {
-      failed_ = !stream.ok();
-      if (stream.ok()) {
-        used_fallback_ = falls_back;
-        ip_ = (*stream)->peer().ip();
-        resolved_ips_ = attempt_->resolved_ips();
-      }
-      done(std::move(stream));
-    };
+    const Result<std::string> ip = on_dial_();
+    if (named_ == nullptr) return plain_.dial(address, std::move(done));
     std::unique_ptr<net::Dial> attempt =
-        std::exchange(rotates_, false) || falls_back
-            ? dialer.dial_in_turn(address, turn_++, std::move(note))
-            : dialer.dial(address, std::move(note));
+        named_->dial_at(address, ip, [this, done = std::move(done)](auto stream) mutable {
+          if (stream.ok()) certified_ = attempt_->certifies_name();
+          done(std::move(stream));
+        });
     attempt_ = attempt.get();
     return attempt;
   }
 
  private:
-  net::Dialer& resolving_;
-  net::Dialer* const fallback_;
-  bool allowed_ = false;
-  bool failed_ = false;
-  bool used_fallback_ = false;
-  bool rotates_ = false;
-  size_t turn_ = 0;
+  net::Dialer& plain_;
+  net::NameDialer* const named_;
+  const OnDial on_dial_;
   const net::Dial* attempt_ = nullptr;  // valid until its callback has run
-  std::string ip_;
-  std::vector<std::string> resolved_ips_;
+  bool certified_ = false;
 };
 
 }  // namespace gatehouse::upstream

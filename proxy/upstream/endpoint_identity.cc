@@ -1,4 +1,4 @@
-// The part of Endpoint that checks which server a connection has reached.
+// The part of Endpoint that checks which server a connection has reached, and admits calls.
 #include <string>
 #include <utility>
 
@@ -7,12 +7,18 @@
 
 namespace gatehouse::upstream {
 
+Result<std::string> Endpoint::on_dial() {
+  const bool again = std::exchange(dialed_ms_, executor_.now_ms()).has_value();
+  if (again && dialer_.has_host_name()) upstream_.request_lookup(id_.name);
+  const EndpointList::Name* const name = upstream_.list_.find(id_.name);
+  if (id_.ip.empty() && name != nullptr && !name->lookup_error.ok()) return name->lookup_error;
+  return id_.ip;
+}
+
 void Endpoint::on_unverified_connection() {
-  identified_ = false;
-  redialing_ = false;
-  connected_ms_ = executor_.now_ms();
+  step_ = Step::kUnidentified;
   status_probe_.cancel();  // its answer would be about another connection
-  own_probe_.reset();
+  must_probe_ = true;
   probe_timer_.arm(0);
 }
 
@@ -20,115 +26,123 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
   if (connection_.state() != rpc::ChannelState::kReady) return true;
   if (!answer.conclusive) {
     if (admitted_) return true;
-    identified_ = false;
-    history_.on_disconnected();
-    connection_.fail_waiting(unavailable("gatehouse-proxy: member " + address_ +
-                                         " has not answered: " + answer.result.status.message()));
+    step_ = Step::kUnidentified;
+    report_lost();
+    connection_.fail_waiting(not_answered(answer.result.status.message()));
     return true;
   }
 
   // On the same connection, an answer that omits something leaves the earlier report in place.
-  const bool has_ids = !identified_ || answer.header.cluster_id != 0;
-  ReportedHistory report = history_;
-  if (!identified_ || answer.metadata) {
-    report.update(answer.metadata.value_or(rpc::Metadata()), executor_.now_ms());
+  const bool first = step_ != Step::kIdentified;
+  Identity found = identity_;
+  if (first || answer.metadata) {
+    found.history.update(answer.metadata.value_or(rpc::Metadata()), executor_.now_ms());
   }
-  if (has_ids) report.set_cluster_id(answer.header.cluster_id);
-
-  // Only a current DNS answer can show that the name is meant to lead to another server.
-  const bool remembered = !identified_ && dialer_.used_fallback();
-  if (remembered && !is_same_server(report, answer.header.member_id)) {
-    wrong_server_ =
-        "member " + etcd::history_id_text(answer.header.member_id) + " of " + report.describe();
-    redial();
-    return false;
+  if (first || answer.header.cluster_id != 0) {
+    found.history.set_cluster_id(answer.header.cluster_id);
+    found.member_id = answer.header.member_id;
   }
-  if (!identified_ && !survey_addresses(report)) {
-    dialer_.rotate();
-    connection_.reset_backoff();
-    redial();
-    return false;
+  if (first) {
+    found.dialed_ms = dialed_ms_.value_or(0);
+    found.certified = dialer_.certified();
+    if (connection_.has_unverified() && !is_trusted(found)) return false;
   }
-
   // A server that refuses Status would never clear what its predecessor has reported.
-  if (report.id() != history_.id() || report.cluster_id() != history_.cluster_id()) {
-    learner_ = false;
-    set_corrupt(false);
+  if (found.history.id() != history().id() || found.history.cluster_id() != history().cluster_id()) {
+    health_.learner = false;
+    health_.corrupt = false;
   }
-  history_ = std::move(report);
-  if (has_ids) member_id_ = answer.header.member_id;
-  identified_ = true;
-  wrong_server_.clear();
-  // Cluster and member IDs prove nothing: all servers with the same configuration share them.
-  dialer_.allow_fallback(history_.id() != 0);
+  identity_ = std::move(found);
+  step_ = Step::kIdentified;
   return true;
 }
 
-bool Endpoint::is_same_server(const ReportedHistory& report, uint64_t member_id) const {
-  // A sole endpoint may be a load balancer, or a name for all members.
-  const bool any_member = upstream_.endpoints_.size() == 1 || member_id_ == 0;
-  return report.id() == history_.id() && (any_member || member_id == member_id_);
-}
-
-bool Endpoint::survey_addresses(const ReportedHistory& report) {
-  if (upstream_.endpoints_.size() > 1 || !upstream_.history_.excludes(report)) {
-    survey_.reset();
-    return true;
+bool Endpoint::is_trusted(const Identity& found) {
+  upstream_.refresh_list();
+  const EndpointList& list = upstream_.list_;
+  const EndpointList::Trust trust = list.trust(id_, found);
+  if (trust == EndpointList::Trust::kAccept) return true;
+  if (trust == EndpointList::Trust::kAwaitLookup) {
+    step_ = Step::kAwaitingLookup;
+    upstream_.request_lookup(id_.name);
+    return false;
   }
-  if (!survey_) survey_.emplace(history_);
-  return survey_->add(dialer_.ip(), dialer_.resolved_ips(), report);
-}
-
-void Endpoint::add_reports(std::vector<ReportedHistory>& reports) const {
-  reports.push_back(history_);
-  if (!survey_ || !history_.current()) return;
-  reports.insert(reports.end(), survey_->others().begin(), survey_->others().end());
-}
-
-bool Endpoint::apply_choice() {
-  // Without a current report, an endpoint does not become foreign.
-  const bool foreign = (history_.current() || foreign_) && upstream_.history_.excludes(history_);
-  const bool changed = std::exchange(foreign_, foreign) != foreign;
-  if (changed) report_fault();
-  if (foreign) {
-    connection_.fail_waiting(
-        unavailable("gatehouse-proxy: member " + address_ + " has not answered: " + fault()));
-    return changed;
+  const EndpointList::Name* const name = list.find(id_.name);
+  const bool failed = name != nullptr && !name->lookup_error.ok();
+  std::string why = "dial " + address() + ": " +
+                    (failed ? name->lookup_error.message() : "its address has changed");
+  const EndpointList::Row* const row = list.find(id_);
+  if (failed && row != nullptr && !row->has_cluster_of(found)) {
+    why += "; the name's last address now leads to another server (member " +
+           etcd::history_id_text(found.member_id) + " of " + found.history.describe() +
+           "), which gets no requests; start the member or repair DNS";
   }
-  if (identified_ && history_.current()) survey_.reset();
-  if (identified_ && connection_.has_unverified()) admit();
-  if (changed) probe_soon();  // its last probe had no token
+  // Earlier connections continue, and identity_ still describes them.
+  step_ = admitted_ ? Step::kIdentified : Step::kRedialing;
+  connection_.refuse_unverified(unavailable(why));
   return false;
+}
+
+void Endpoint::follow_list() {
+  log_connection_failure();
+  const EndpointList& list = upstream_.list_;
+  const EndpointList::Row* const row = leaving_ ? nullptr : list.find(id_);
+  if (foreign_) connection_.fail_waiting(not_answered(fault()));
+  if (row == nullptr) return connection_.fail_waiting(not_answered("it is no longer an endpoint"));
+  const EndpointList::Name& name = *list.find(id_.name);
+  switch (step_) {
+    case Step::kUnidentified:
+      // The first attempt waits for the first lookup, and has to learn that it has failed.
+      if (id_.ip.empty() && !name.lookup_error.ok() && connection_.last_error().ok() &&
+          connection_.state() == rpc::ChannelState::kConnecting) {
+        redial();
+      }
+      break;
+    case Step::kRedialing:
+      break;
+    case Step::kAwaitingLookup:
+      if (!name.wants_lookup) probe_soon();
+      break;
+    case Step::kIdentified:
+      // Perhaps only another loop's connection has failed, and not the member.
+      if ((!row->reported.history.current() && probe_ended_ms_ < row->lost_ms) ||
+          (!health_.trouble.empty() && probe_ended_ms_ < health_.unanswered_ms)) {
+        probe_soon();
+      }
+      if (!foreign_ && list.first_choice_ms() == 0 && connection_.has_unverified()) admit();
+      break;
+  }
+  redial_if_reachable();
 }
 
 void Endpoint::admit() {
   if (!std::exchange(admitted_, true)) renumber();
-  if (tells_health_) metrics_.set_healthy(healthy());
   connection_.admit();
 }
 
-void Endpoint::redial() {
-  identified_ = false;
-  redialing_ = true;
-  connection_.drain();
-  connection_.connect_now();
-  probe_timer_.arm(options_.probe_interval_ms);
+void Endpoint::report_lost() {
+  upstream_.change_list([this](EndpointList& list) {
+    if (!leaving_) list.on_lost(id_, identity_, executor_.now_ms());
+  });
+  identity_.history.on_disconnected();
 }
 
-void Endpoint::on_connection_failed(const Status& why) {
+void Endpoint::redial() {
+  step_ = Step::kRedialing;
+  connection_.drain();
+  connection_.connect_now();
+}
+
+void Endpoint::redial_if_reachable() {
+  if (rank() != Rank::kBroken) return;
+  const EndpointList::Row* const row = upstream_.list_.find(id_);
+  if (row == nullptr || !row->reported.history.current() || row->reported_ms <= failed_ms_ ||
+      upstream_.list_.choice().excludes(row->reported.history)) {
+    return;
+  }
   failed_ms_ = executor_.now_ms();
-  if (std::exchange(redialing_, false)) {
-    history_.on_disconnected();
-    upstream_.history_timer_.arm(0);
-  }
-  std::string error = why.message();
-  if (!wrong_server_.empty()) {
-    error += "; the name's last address now leads to another server (" +
-             std::exchange(wrong_server_, {}) +
-             "), which gets no requests; start the member or repair DNS";
-  }
-  if (!tells_health_) return;
-  LOG_WARN_LIMITED(logger_, "cannot connect to a member", {"endpoint", address_}, {"error", error});
+  connection_.drain();  // clears the failure, because of which calls would not wait
+  connection_.connect_now();
 }
 
 }  // namespace gatehouse::upstream

@@ -43,16 +43,26 @@ bool has_unknown_source(const etcd::History& history) {
 std::string ReportedHistory::describe() const { return identity_text(id(), cluster_id_); }
 
 void ReportedHistory::update(const rpc::Metadata& response, uint64_t now_ms) {
+  update(etcd::decode_history(rpc::find(response, etcd::kHistoryKey).value_or(""))
+             .value_or(etcd::History()),
+         rpc::find(response, etcd::kStoppedByKey) == etcd::kSecondFounding,
+         rpc::find(response, etcd::kHasLeaderKey) == "true", now_ms);
+}
+
+void ReportedHistory::update(const ReportedHistory& fresh, uint64_t now_ms) {
+  update(fresh.history_, fresh.disowned_, fresh.has_leader(), now_ms);
+  cluster_id_ = fresh.cluster_id_;
+}
+
+void ReportedHistory::update(etcd::History history, bool disowned, bool led, uint64_t now_ms) {
   const uint64_t before = id();
-  history_ = etcd::decode_history(rpc::find(response, etcd::kHistoryKey).value_or(""))
-                 .value_or(etcd::History());
+  history_ = std::move(history);
   if (id() != before) first_seen_ms_ = now_ms;
-  disowned_ = rpc::find(response, etcd::kStoppedByKey) == etcd::kSecondFounding;
+  disowned_ = disowned;
   if (id() != before || !current_) started_ms_ = now_ms;
   if (id() != before || !current_ || disowned_) active_until_ms_ = 0;
   current_ = true;
   last_seen_ms_ = now_ms;
-  const bool led = rpc::find(response, etcd::kHasLeaderKey) == "true";
   active_until_ms_ = led ? UINT64_MAX : std::min(active_until_ms_, now_ms + kElectionGraceMs);
 }
 

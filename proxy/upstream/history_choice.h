@@ -24,6 +24,8 @@ class ReportedHistory {
 
   // See etcd/history_metadata.h.
   void update(const rpc::Metadata& response, uint64_t now_ms);
+  // Takes over what a connection to the same endpoint has just been told.
+  void update(const ReportedHistory& fresh, uint64_t now_ms);
   void set_cluster_id(uint64_t id) { cluster_id_ = id; }
   void on_disconnected() { current_ = false; }
 
@@ -54,6 +56,8 @@ class ReportedHistory {
   }
 
  private:
+  void update(etcd::History history, bool disowned, bool led, uint64_t now_ms);
+
   etcd::History history_;
   uint64_t cluster_id_ = 0;
   uint64_t first_seen_ms_ = 0;

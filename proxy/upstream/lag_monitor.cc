@@ -33,11 +33,18 @@ void LagMonitor::on_status(Endpoint& endpoint) {
   send_deferred_probes();
 }
 
+void LagMonitor::on_health() {
+  send_deferred_probes();
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->impaired() && endpoint->busy()) schedule_round();
+  }
+}
+
 bool LagMonitor::members_agree() const {
-  const std::optional<MemberStatus>& first = endpoints_.front()->status();
+  const MemberStatus* const first = endpoints_.front()->status();
   return std::ranges::all_of(endpoints_, [&](const auto& endpoint) {
-    const std::optional<MemberStatus>& status = endpoint->status();
-    return first && status && status->revision != 0 && status->revision == first->revision &&
+    const MemberStatus* const status = endpoint->status();
+    return first != nullptr && status != nullptr && status->revision != 0 && status->revision == first->revision &&
            status->leader == first->leader;
   });
 }
@@ -52,12 +59,12 @@ void LagMonitor::send_deferred_probes() {
 }
 
 bool LagMonitor::is_suspect(const Endpoint& endpoint) const {
-  const std::optional<MemberStatus>& status = endpoint.status();
-  if (!status || status->leader == 0 || endpoint.impaired()) return true;
+  const MemberStatus* const status = endpoint.status();
+  if (status == nullptr || status->leader == 0 || endpoint.impaired()) return true;
   return std::any_of(endpoints_.begin(), endpoints_.end(), [&](const auto& other) {
-    if (other->rank() == Endpoint::Rank::kForeign) return false;
-    const std::optional<MemberStatus>& theirs = other->status();
-    return theirs && theirs->applied_index > status->applied_index;
+    if (other->rank() == Rank::kForeign) return false;
+    const MemberStatus* const theirs = other->status();
+    return theirs != nullptr && theirs->applied_index > status->applied_index;
   });
 }
 
@@ -66,7 +73,7 @@ void LagMonitor::run_round() {
   for (const auto& endpoint : endpoints_) {
     if (!endpoint->read_probe().succeeded()) continue;
     endpoint->set_lagging(false);
-    if (endpoint->rank() <= Endpoint::Rank::kEjected) current = endpoint.get();
+    if (endpoint->rank() <= Rank::kEjected) current = endpoint.get();
   }
 
   const bool any_hung = std::any_of(endpoints_.begin(), endpoints_.end(), [](const auto& e) {
@@ -88,16 +95,18 @@ void LagMonitor::run_round() {
       }
       // A leader with a stalled disk that keeps leading has found no better member, and every
       // write would wait for it anyway.
-      const std::optional<MemberStatus>& own = endpoint->status();
-      const std::optional<MemberStatus>& other = current->status();
-      const bool leads = own && other && other->leader == own->id;
-      if (endpoint->lagging() || (endpoint->impaired() && !leads)) endpoint->evacuate();
+      const MemberStatus* const own = endpoint->status();
+      const MemberStatus* const other = current->status();
+      const bool leads = own != nullptr && other != nullptr && other->leader == own->id;
+      // Another loop's verdict may be due to its connection alone.
+      const bool lags = endpoint->lagging() && probe.waiting();
+      if (lags || (endpoint->stalled() && !leads)) endpoint->evacuate();
     }
     const Endpoint::Backlog backlog = endpoint->backlog();
     calls_waiting = calls_waiting || backlog.waiting;
     unresolved = unresolved || backlog.longest_wait_ms >= round_ms ||
                  (probe.waiting() && !endpoint->lagging()) ||
-                 (endpoint->impaired() && backlog.movable);
+                 (endpoint->impaired() && backlog.movable && endpoints_.size() > 1);
   }
 
   if (!unresolved) {
@@ -107,7 +116,7 @@ void LagMonitor::run_round() {
   }
   for (const auto& endpoint : endpoints_) {
     endpoint->probe_soon();
-    endpoint->send_read_probe();
+    if (endpoints_.size() > 1) endpoint->send_read_probe();
   }
   timer_.arm(++rounds_in_a_row_ > kFastRounds ? std::max(kSlowRoundMs, round_ms) : round_ms);
 }

@@ -10,6 +10,7 @@
 // members are probed in every round. The suspect is lagging once it has waited kLagMs while others
 // succeeded. The verdict is relative, so nothing moves when all members are slow or there is no
 // quorum. It does not rest on indexes, which a restore resets and authentication can hide.
+// A sole endpoint only gets Status probes in the rounds, which show whether its connection is dead.
 //
 // Thread: the executor's.
 #pragma once
@@ -40,12 +41,12 @@ class LagMonitor {
 
   // A call has begun to wait for a response.
   void schedule_round() {
-    if (!timer_.armed() && endpoints_.size() > 1) timer_.arm(kRoundMs);
+    if (!timer_.armed()) timer_.arm(kRoundMs);
   }
   // A Status probe has ended, with or without a response.
   void on_status(Endpoint& endpoint);
-  // An endpoint has another loop's Status response.
-  void on_shared_status() { send_deferred_probes(); }
+  // The members' health may have changed, also through another loop's probe or verdict.
+  void on_health();
 
  private:
   bool is_suspect(const Endpoint& endpoint) const;

@@ -16,7 +16,7 @@ MemberSync::MemberSync(Upstream& upstream, uint64_t interval_ms)
 
 void MemberSync::ask() {
   rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + upstream_.options().probe_timeout_ms;
+  options.deadline_ms = upstream_.executor().now_ms() + upstream_.options().longest_probe_ms();
   Target target(upstream_, {.repeat = Repeat::kUntilAnswered, .own = true});
   call_ = rpc::call_unary(target, client::kMemberList.path, options, /*request=*/"",
                           [this](const rpc::CallResult& result, std::string_view response) {

@@ -33,8 +33,6 @@ class EndpointMetrics {
   void on_finished(StatusCode code, uint64_t duration_us);
   // Given up by the client: it has no code and says nothing about the member's speed.
   void on_given_up() { in_flight_.sub(); }
-  void set_healthy(bool healthy) const { families_.healthy.with({endpoint_}).set(healthy ? 1 : 0); }
-  void forget_health() const { families_.healthy.remove({endpoint_}); }
   void on_ejected() { ejections_.add(); }
 
  private:

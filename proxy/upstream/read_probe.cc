@@ -36,7 +36,6 @@ void ReadProbe::send() {
                             if (waited_ms() >= kInterruptionMs) resumed_us_ = executor_.now_us();
                             reset();
                             succeeded_ = true;
-                            on_success_();
                           });
 }
 

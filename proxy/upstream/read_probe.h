@@ -10,7 +10,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "common/env/executor.h"
 #include "common/rpc/client.h"
@@ -29,12 +28,8 @@ class ReadProbe {
   static constexpr uint64_t kInterruptionMs = 400;
 
   // All outlive it. `account` may be null.
-  ReadProbe(env::Executor& executor, rpc::CallTarget& member, const Account* account,
-            UniqueFunction<void()> on_success)
-      : executor_(executor),
-        member_(member),
-        account_(account),
-        on_success_(std::move(on_success)) {}
+  ReadProbe(env::Executor& executor, rpc::CallTarget& member, const Account* account)
+      : executor_(executor), member_(member), account_(account) {}
 
   // Sends a read unless one is in flight.
   void send();
@@ -62,7 +57,6 @@ class ReadProbe {
   env::Executor& executor_;
   rpc::CallTarget& member_;
   const Account* const account_;
-  UniqueFunction<void()> on_success_;
   std::unique_ptr<rpc::ClientCall> call_;
   std::optional<uint64_t> waiting_since_ms_;
   uint64_t resumed_us_ = 0;

@@ -23,17 +23,30 @@ Upstream::Upstream(env::Executor& executor, env::Entropy& entropy, DialerFor dia
       options_(std::move(options)),
       logger_(std::move(logger)),
       metrics_(metrics),
+      table_(options_.table != nullptr ? *options_.table : own_table_),
       picker_(options_.balancer, entropy.next()),
       slow_start_(options_.slow_start_ms, entropy.next()) {
   if (options_.account != nullptr) sign_in_ = std::make_unique<SignIn>(*this, *options_.account);
   if (options_.voucher != nullptr) {
-    signer_ = std::make_unique<Signer>(*this, *options_.voucher, /*polls=*/options_.tell_health);
+    signer_ = std::make_unique<Signer>(*this, *options_.voucher, /*polls=*/options_.first_loop);
   }
-  if (options_.endpoints.size() > 1) hold_timer_.arm(kFirstReportsMs);
-  set_endpoints(options_.endpoints);
+  if (options_.first_loop) {
+    lookups_.emplace(executor_, list_, options_.name_dialer_for,
+                     [this](const std::string& name, Result<std::vector<std::string>> ips) {
+                       change_list([&](EndpointList& list) {
+                         list.on_lookup(name, std::move(ips), executor_.now_ms());
+                       });
+                     });
+  }
+  table_.subscribe(this, lifetime_.guard_on(executor_, [this] { follow_list(); }));
+  change_list([this](EndpointList& list) {
+    if (list.names().empty()) list.set_names(options_.endpoints, executor_.now_ms());
+  });
+  follow_list();
 }
 
 Upstream::~Upstream() {
+  table_.unsubscribe(this);
   sign_in_.reset();
   signer_.reset();
   CHECK_MSG(held_.empty(), "calls outlive their upstream");
@@ -71,7 +84,7 @@ void Upstream::update_outage() {
   // A learner or a corrupt member is of no use while a better one may return.
   bool awaited = false;
   for (const auto& endpoint : endpoints_) {
-    if (endpoint->rank() > Endpoint::Rank::kBroken) continue;
+    if (endpoint->rank() > Rank::kBroken) continue;
     awaited = !endpoint->reachable();
     if (!awaited) break;
   }
@@ -95,7 +108,8 @@ bool Upstream::keeps_streams() {
 }
 
 uint64_t Upstream::hold_ms(bool wait_for_ready) {
-  if (hold_timer_.armed()) return kFirstReportsMs;
+  refresh_list();
+  if (awaits_first_choice()) return EndpointList::kFirstReportsMs;
   if (!wait_for_ready) return 0;
   update_outage();
   const uint64_t wait_ms = outage_.call_wait_ms(executor_.now_ms());
@@ -106,71 +120,45 @@ uint64_t Upstream::hold_ms(bool wait_for_ready) {
 
 Result<Endpoint*> Upstream::pick_first(CallKind kind, bool for_leader) {
   Endpoint* first = pick(kind, for_leader, {});
-  if (first != nullptr && first->rank() == Endpoint::Rank::kBroken) {
+  if (first != nullptr && first->rank() == Rank::kBroken) {
     // Another loop may already have reported that the proxy is ready again.
     for (const auto& endpoint : endpoints_) endpoint->redial_if_reachable();
     first = pick(kind, for_leader, {});
   }
   // "connection refused" would hide that a member is running, and why it is not used.
-  if (first == nullptr || first->rank() == Endpoint::Rank::kBroken) {
+  if (first == nullptr || first->rank() == Rank::kBroken) {
     GATEHOUSE_RETURN_IF_ERROR(history_conflict());
   }
   if (first != nullptr) return first;
   const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
-  if (kind.max_connection != kAnyConnection || options_.call_limits == nullptr ||
+  if (kind.max_connection != kAnyConnection || options_.max_calls == 0 ||
       (!any_full && all_have_wrong_data())) {
     return unavailable("gatehouse-proxy: no verified connection to a member is available");
   }
   metrics_.requests_refused.add();
   return resource_exhausted("gatehouse-proxy: too many requests: every member has the " +
-                            std::to_string(options_.call_limits->most()) +
+                            std::to_string(options_.max_calls) +
                             " under way that --max-requests-per-member allows");
 }
 
 Status Upstream::history_conflict() const {
   std::string foreign;
   for (const auto& endpoint : endpoints_) {
-    if (endpoint->rank() < Endpoint::Rank::kBroken) return Status();
-    if (endpoint->rank() != Endpoint::Rank::kForeign || !endpoint->history().current()) continue;
+    if (endpoint->rank() < Rank::kBroken) return Status();
+    if (endpoint->rank() != Rank::kForeign || !endpoint->history().current()) continue;
     foreign += (foreign.empty() ? "" : ", ") + endpoint->address() + " has " +
                endpoint->history().describe();
   }
-  const auto is_foreign = [](const auto& e) { return e->rank() == Endpoint::Rank::kForeign; };
+  const auto is_foreign = [](const auto& e) { return e->rank() == Rank::kForeign; };
   if (foreign.empty() && !std::ranges::all_of(endpoints_, is_foreign)) return Status();
-  const std::string own = history_.undecided() ? "it is not clear yet which one will remain"
-                                               : "no member of " + history_.describe() +
+  const HistoryChoice& choice = list_.choice();
+  const std::string own = choice.undecided() ? "it is not clear yet which one will remain"
+                                               : "no member of " + choice.describe() +
                                                      ", which this proxy uses, can be reached";
   return unavailable("gatehouse-proxy: the members have different histories: " + own +
                      (foreign.empty() ? "" : "; " + foreign) +
                      ". Run gatehousectl doctor on all endpoints. To use the other history, "
                      "restart the proxy");
-}
-
-void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
-  CHECK(!addresses.empty());
-  std::vector<std::unique_ptr<Endpoint>> next;
-  for (const std::string& address : addresses) {
-    const auto known = std::find_if(endpoints_.begin(), endpoints_.end(), [&](const auto& e) {
-      return e != nullptr && e->address() == address;
-    });
-    if (known != endpoints_.end()) {
-      next.push_back(std::move(*known));
-    } else {
-      next.push_back(std::make_unique<Endpoint>(*this, address));
-    }
-  }
-  for (auto& endpoint : endpoints_) {
-    if (!endpoint) continue;
-    endpoint->leave();
-    leaving_.push_back(std::move(endpoint));
-  }
-  endpoints_ = std::move(next);
-  std::vector<uint32_t> priorities;
-  for (const auto& endpoint : endpoints_) priorities.push_back(endpoint->priority());
-  preference_ = Preference(std::move(priorities));
-  update_outage();
-  history_timer_.arm(0);
-  on_attempt_ended();
 }
 
 void Upstream::refresh_token(const rpc::Metadata& metadata, const Endpoint& used) {
@@ -179,7 +167,7 @@ void Upstream::refresh_token(const rpc::Metadata& metadata, const Endpoint& used
   // The probes already show the proxy's own token to every member.
   if (options_.account != nullptr && options_.account->has_token(token)) return;
   for (const auto& endpoint : endpoints_) {
-    if (endpoint->rank() == Endpoint::Rank::kForeign) continue;
+    if (endpoint->rank() == Rank::kForeign) continue;
     if (endpoint->connected() && endpoint.get() != &used) endpoint->tokens().refresh(token);
   }
 }
@@ -192,33 +180,26 @@ void Upstream::on_outlier(Endpoint& endpoint, const Status& why) {
   size_t in = 0;
   size_t out = 0;
   for (const auto& each : endpoints_) {
-    in += each->rank() <= Endpoint::Rank::kUnknown ? 1 : 0;
-    out += each->rank() == Endpoint::Rank::kEjected ? 1 : 0;
+    in += each->rank() <= Rank::kUnknown ? 1 : 0;
+    out += each->rank() == Rank::kEjected ? 1 : 0;
   }
   if (Outlier::may_eject(in, out)) endpoint.eject(why);
 }
 
 void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
-  update_history();
-  if (endpoint.rank() != Endpoint::Rank::kForeign) {
+  follow_list();
+  if (endpoint.rank() != Rank::kForeign) {
     // Without a token, Status hides alarms, stalls and the leader.
     if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
     lag_monitor_.on_status(endpoint);
   }
-  export_alarms();
-}
-
-void Upstream::export_alarms() {
-  if (!options_.tell_health) return;
-  const Alarms active = alarms();
-  metrics_.alarms.with({"NOSPACE"}).set(active.no_space ? 1 : 0);
-  metrics_.alarms.with({"CORRUPT"}).set(active.corrupt ? 1 : 0);
 }
 
 std::optional<MemberStatus> Upstream::status_of(uint64_t member_id) const {
   for (const auto& endpoint : endpoints_) {
-    if (endpoint->rank() == Endpoint::Rank::kForeign) continue;
-    if (endpoint->status() && endpoint->status()->id == member_id) return endpoint->status();
+    if (endpoint->rank() == Rank::kForeign) continue;
+    const MemberStatus* const status = endpoint->status();
+    if (status != nullptr && status->id == member_id) return *status;
   }
   return std::nullopt;
 }
@@ -226,77 +207,17 @@ std::optional<MemberStatus> Upstream::status_of(uint64_t member_id) const {
 Alarms Upstream::alarms() const {
   Alarms active;
   for (const auto& endpoint : endpoints_) {
-    const std::optional<MemberStatus>& status = endpoint->status();
-    if (!status || endpoint->lagging() || endpoint->rank() == Endpoint::Rank::kForeign) continue;
+    const MemberStatus* const status = endpoint->status();
+    if (status == nullptr || endpoint->lagging() || endpoint->rank() == Rank::kForeign) continue;
     active.no_space = active.no_space || status->alarms.no_space;
     active.corrupt = active.corrupt || status->alarms.corrupt;
   }
   return active;
 }
 
-bool Upstream::has_first_reports() const {
-  const auto pending = [](const auto& e) { return e->awaits_first_probe(); };
-  const auto decisive = [&](const auto& e) {
-    if (!e->history().current()) return false;
-    const ReportedHistory& own = e->history();
-    const auto same = std::ranges::count_if(endpoints_, [&](const auto& other) {
-      return own.id() != 0 ? other->history().id() == own.id()
-                           : other->history().cluster_id() == own.cluster_id();
-    });
-    return 2 * same > std::ssize(endpoints_);
-  };
-  return std::ranges::none_of(endpoints_, pending) || std::ranges::any_of(endpoints_, decisive);
-}
-
-void Upstream::stop_holding() {
-  update_history();
-  for (Call* call : held_) call->wake();
-}
-
-void Upstream::update_history() {
-  if (hold_timer_.armed()) {
-    if (has_first_reports()) hold_timer_.arm(0);
-    return;
-  }
-  std::vector<ReportedHistory> reports;
-  reports.reserve(endpoints_.size());
-  for (const auto& endpoint : endpoints_) endpoint->add_reports(reports);
-  const HistoryChoice before = history_;
-  history_.update(reports, executor_.now_ms());
-  if (options_.tell_health && history_.changes() != before.changes()) {
-    LOG_WARN(logger_,
-             "the history of the cluster has changed; unless it was restored, forced or replaced, "
-             "check --endpoints and restart the proxy",
-             {"former", before.describe()}, {"current", history_.describe()});
-  }
-  // All are marked before a call moves, or it could move to another foreign one.
-  std::vector<Endpoint*> foreign;
-  for (const auto* endpoints : {&endpoints_, &leaving_}) {
-    for (const auto& endpoint : *endpoints) {
-      if (endpoint->apply_choice()) foreign.push_back(endpoint.get());
-    }
-  }
-  for (Endpoint* endpoint : foreign) on_wrong_data(*endpoint);
-  update_outage();
-  if (usable()) outage_.on_serving(executor_.now_ms());
-  if (!held_.empty() && !holds_calls()) {
-    for (Call* call : held_) call->wake();
-  }
-  if (foreign.empty()) return;
-  // Fresh reports show whether the chosen history is still running beside the other.
-  for (const auto& endpoint : endpoints_) endpoint->probe_soon();
-}
-
-void Upstream::on_wrong_data(Endpoint& endpoint) {
-  if (endpoint.rank() == Endpoint::Rank::kCorrupt && all_have_wrong_data()) return;
-  // Mirrors may hold what it has sent. This makes them compare their contents with another member.
-  for (const auto& each : endpoints_) each->renumber();
-  if (endpoint.connected()) endpoint.evacuate();
-}
-
 bool Upstream::all_have_wrong_data() const {
   return std::all_of(endpoints_.begin(), endpoints_.end(),
-                     [](const auto& e) { return e->rank() >= Endpoint::Rank::kCorrupt; });
+                     [](const auto& e) { return e->rank() >= Rank::kCorrupt; });
 }
 
 uint64_t Upstream::next_connection() {
@@ -306,7 +227,6 @@ uint64_t Upstream::next_connection() {
 }
 
 void Upstream::on_member_lost() {
-  history_timer_.arm(0);
   // A simple token ends in a log index, and etcd holds a call until it has applied that index.
   // A restored cluster may never get there.
   const bool all_lost = std::none_of(endpoints_.begin(), endpoints_.end(),
@@ -327,20 +247,14 @@ void Upstream::on_turn_end() {
   std::erase_if(leaving_, [](const auto& endpoint) { return !endpoint->busy(); });
 }
 
-std::vector<std::string> Upstream::endpoints() const {
-  std::vector<std::string> addresses;
-  for (const auto& endpoint : endpoints_) addresses.push_back(endpoint->address());
-  return addresses;
-}
-
 bool Upstream::usable() const {
   return std::any_of(endpoints_.begin(), endpoints_.end(),
-                     [](const auto& e) { return e->rank() <= Endpoint::Rank::kRecovering; });
+                     [](const auto& e) { return e->rank() <= Rank::kRecovering; });
 }
 
 bool Upstream::has_leader() const {
   return std::ranges::any_of(endpoints_, [](const auto& e) {
-    return e->rank() <= Endpoint::Rank::kRecovering && e->status() && e->status()->leader != 0;
+    return e->rank() <= Rank::kRecovering && e->status() != nullptr && e->status()->leader != 0;
   });
 }
 
@@ -358,26 +272,38 @@ const std::string& Upstream::preferred_address() const {
   return (*std::ranges::min_element(endpoints_, {}, order))->address();
 }
 
+std::string Upstream::preferred_ip(const std::string& name) const {
+  const Endpoint* best = nullptr;
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->address() != name || !endpoint->connected()) continue;
+    if (best == nullptr || endpoint->rank() < best->rank()) best = endpoint.get();
+  }
+  return best != nullptr ? best->id().ip : "";
+}
+
 Endpoint* Upstream::pick(CallKind kind, bool for_leader,
                          const std::vector<const Endpoint*>& tried) {
+  refresh_list();
   const bool stream = kind.stream;
   candidates_.clear();
   Endpoint* leader = nullptr;
-  auto best = Endpoint::Rank::kCorrupt;
+  // A spare leads to a member that has another endpoint, so it is used only if it is better.
+  std::pair best(Rank::kCorrupt, true);
   for (size_t i = 0; i < endpoints_.size(); ++i) {
     Endpoint& endpoint = *endpoints_[i];
     if (std::find(tried.begin(), tried.end(), &endpoint) != tried.end()) continue;
     if (endpoint.connection_number() > kind.max_connection) continue;
-    const Endpoint::Rank rank = endpoint.rank();
-    if (rank > best || (rank == Endpoint::Rank::kCorrupt && !all_have_wrong_data())) continue;
-    if (rank < best) {
-      best = rank;
+    const Rank rank = endpoint.rank();
+    const std::pair order(rank, endpoint.spare());
+    if (order > best || (rank == Rank::kCorrupt && !all_have_wrong_data())) continue;
+    if (order < best) {
+      best = order;
       candidates_.clear();
     }
     // Worse ones do not get what it has no room for: they would fail it.
     if (!stream && endpoint.full()) continue;
     candidates_.push_back(endpoint.load(i));
-    if (!for_leader || rank != Endpoint::Rank::kServing || !endpoint.leads()) continue;
+    if (!for_leader || rank != Rank::kServing || !endpoint.leads()) continue;
     // A deposed leader may not know yet.
     if (leader == nullptr || endpoint.term() >= leader->term()) leader = &endpoint;
   }

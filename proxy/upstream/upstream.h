@@ -1,9 +1,11 @@
-// Upstream: the members of a cluster as one target for calls. Keeps a connection to each, knows
-// which answer, spreads calls over those, and sends a call again where that is safe.
+// Upstream: the members of a cluster as one target for calls. It keeps a connection to each endpoint
+// of the route's EndpointTable, spreads calls over the healthy ones, and repeats a call where that
+// is safe.
 //
-// Thread: one Upstream for each loop, used on that loop only; they share metrics and probes.
+// Thread: there is one Upstream for each loop, used on that loop only. They share the table.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -17,16 +19,17 @@
 #include "common/debug/part.h"
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "common/net/dialer.h"
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
-#include "proxy/upstream/call_limits.h"
-#include "proxy/upstream/history_choice.h"
+#include "proxy/upstream/endpoint_table.h"
 #include "proxy/upstream/lag_monitor.h"
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/member_status.h"
 #include "proxy/upstream/metrics.h"
+#include "proxy/upstream/name_lookups.h"
 #include "proxy/upstream/outage.h"
 #include "proxy/upstream/picker.h"
 #include "proxy/upstream/preference.h"
@@ -42,7 +45,6 @@ namespace gatehouse::upstream {
 class Account;
 class Call;
 class Endpoint;
-class SharedProbes;
 class SignIn;
 struct Signer;
 
@@ -70,20 +72,20 @@ struct Options {
   Places places;                       // of the endpoints, and of members found later
   Balancer balancer = Balancer::kLeastRequest;
   uint64_t slow_start_ms = 0;         // 0: off
-  CallLimits* call_limits = nullptr;  // null: any number of calls
+  uint32_t max_calls = 0;  // unary calls in flight per endpoint, on all loops; 0: any number
   uint64_t probe_interval_ms = 2000;
-  uint64_t probe_timeout_ms = 2000;
+  uint64_t probe_timeout_ms = 2000;  // for a member that has been answering promptly
   uint64_t outage_wait_ms = 15'000;  // see outage.h; 0: off
   // Whether that address speaks TLS is part of it.
   std::function<rpc::SubchannelOptions(const std::string& address)> connection_for;
-  // A dialer that may use the last address of a name while DNS fails (endpoint_dialer.h). Optional,
-  // and may return null.
-  std::function<net::Dialer*(const std::string& address)> fallback_dialer_for;
+  NameLookups::DialerFor name_dialer_for = [](const std::string&) { return nullptr; };
   Account* account = nullptr;  // outlives the upstream; null: own calls go without a name
   identity::Voucher* voucher = nullptr;  // outlives the upstream; null: no certificate users
-  // One loop of several reports the members' health and polls the voucher's auth revision.
-  bool tell_health = true;
-  SharedProbes* shared_probes = nullptr;  // outlives the upstream; null: it probes by itself
+  EndpointTable* table = nullptr;  // outlives the upstream; null: it has a table of its own
+  // This loop resolves the names, reports the members' health and polls the voucher's auth revision.
+  bool first_loop = true;
+
+  uint64_t longest_probe_ms() const { return std::max(probe_interval_ms, probe_timeout_ms); }
 };
 
 class Upstream final : private env::TurnEndHook {
@@ -97,9 +99,6 @@ class Upstream final : private env::TurnEndHook {
 
   // Members in a pause between attempts are tried out of turn at most this often.
   static constexpr uint64_t kReconnectEveryMs = 100;
-
-  // After the start, calls wait at most this long for the members to report their histories.
-  static constexpr uint64_t kFirstReportsMs = 1000;
 
   // A dialer that speaks TLS or clear text, as the address and the flags say.
   using DialerFor = std::function<net::Dialer&(const std::string& address)>;
@@ -118,9 +117,10 @@ class Upstream final : private env::TurnEndHook {
   // Whether this is the metadata of a certificate user, for whom start() signs a current token.
   bool signs(const rpc::Metadata& metadata) const;
 
-  // Members come and go: connections to those that stay are kept, calls on those that go are
-  // finished first.
+  // Applies to all loops. Endpoints that stay keep their connections, and the others finish their
+  // calls first.
   void set_endpoints(const std::vector<std::string>& addresses);
+  // As configured, so a name appears once.
   std::vector<std::string> endpoints() const;
 
   // Some member is connected and answers.
@@ -128,7 +128,7 @@ class Upstream final : private env::TurnEndHook {
   // Such a member has reported a leader. False if the members refuse their status.
   bool has_leader() const;
   // The members report a history, so they are Gatehouse's.
-  bool has_history() const { return history_.id() != 0; }
+  bool has_history() const { return list_.choice().id() != 0; }
   // Whether a call with wait_for_ready would be held now.
   bool holds_calls() { return hold_ms(/*wait_for_ready=*/true) != 0; }
   // For a shutdown: the calls that an outage holds fail, so that their clients can go elsewhere.
@@ -164,6 +164,8 @@ class Upstream final : private env::TurnEndHook {
   // room: on every loop the same member for as long as it serves. Who compares one page of metrics
   // with the next sees no others in between.
   const std::string& preferred_address() const;
+  // The IP address of the best connected endpoint of this name; empty if there is none.
+  std::string preferred_ip(const std::string& name) const;
 
   env::Executor& executor() { return executor_; }
   env::Entropy& entropy() { return entropy_; }
@@ -173,6 +175,31 @@ class Upstream final : private env::TurnEndHook {
  private:
   friend class Call;
   friend class Endpoint;
+
+  // Brings the copy of the list up to date. What follows from a change is done in the next turn.
+  void refresh_list() {
+    if (table_.version() != list_version_) read_list();
+  }
+  void read_list();
+  template <typename Edit>
+  void change_list(Edit edit) {
+    table_.change(this, executor_.now_ms(), std::move(edit));
+    read_list();
+  }
+  void request_lookup(const std::string& name);
+  // Opens and closes connections, and admits and moves calls. It must not run in a callback of a
+  // connection or of a client's call.
+  void follow_list();
+  void follow_list_soon() { follow_timer_.arm(0); }
+  void update_endpoints();
+  bool needs_spares(const EndpointList::Name& name) const;
+  Endpoint* find_endpoint(const EndpointId& id) const;
+  bool awaits_first_choice() const { return list_.first_choice_ms() != 0; }
+  // Another history has been chosen, and follow_list() has yet to move the streams.
+  bool is_changing_history() {
+    refresh_list();
+    return list_.choice().changes() != followed_changes_;
+  }
 
   // How long a call that no member has received should be held now; 0: not at all.
   uint64_t hold_ms(bool wait_for_ready);
@@ -194,16 +221,11 @@ class Upstream final : private env::TurnEndHook {
   void on_member_lost();
   // A Status probe has ended with `status`.
   void on_probed(Endpoint& endpoint, const Status& status);
-  void export_alarms();
-  // Chooses the history anew, and leaves the endpoints that have another.
-  void update_history();
+  void export_health();
   // An error if only members of other histories can be reached.
   Status history_conflict() const;
   void on_wrong_data(Endpoint& endpoint);
   bool all_have_wrong_data() const;
-  // The reports that are still missing cannot change the first choice of a history.
-  bool has_first_reports() const;
-  void stop_holding();
   uint64_t next_connection();
 
   // The best endpoint that is not among `tried`; null when all are, or have no room for a call.
@@ -220,6 +242,12 @@ class Upstream final : private env::TurnEndHook {
   const Options options_;
   const log::Logger logger_;
   const Metrics& metrics_;
+  EndpointTable own_table_;
+  EndpointTable& table_;
+  EndpointList list_;  // a copy of the table's
+  uint64_t list_version_ = 0;
+  uint64_t followed_changes_ = 0;  // of the choice
+  std::optional<NameLookups> lookups_;  // on the first loop
   std::unique_ptr<SignIn> sign_in_;  // where there is an account
   std::unique_ptr<Signer> signer_;   // where there is a voucher
   Picker picker_;
@@ -232,14 +260,13 @@ class Upstream final : private env::TurnEndHook {
   std::vector<Load> candidates_;  // scratch of pick
   uint64_t reconnect_from_ms_ = 0;
   uint64_t last_connection_ = 0;
-  HistoryChoice history_;
   Outage outage_{options_.outage_wait_ms};
   std::list<Call*> held_;
-  env::Timer hold_timer_{executor_, [this] { stop_holding(); }};  // see kFirstReportsMs
-  // Defers update_history(), which moves calls, out of the callbacks of connections and calls.
-  env::Timer history_timer_{executor_, [this] { update_history(); }};
+  env::Timer follow_timer_{executor_, [this] { follow_list(); }};
+  env::Timer first_choice_timer_{executor_, [this] { change_list([](EndpointList&) {}); }};
   std::function<void()> connection_listener_;
   LagMonitor lag_monitor_{executor_, endpoints_};
+  env::Lifetime lifetime_;
 };
 
 // An Upstream as a target of one kind of call, for rpc::call_unary.

@@ -65,7 +65,7 @@ void PrefixSet::list() {
 // The first readable prefix determines the revision. The rest are read in parallel, unless that
 // could exceed --max-requests-per-member.
 void PrefixSet::continue_listing() {
-  const bool serial = revision_ == 0 || upstream_.options().call_limits != nullptr;
+  const bool serial = revision_ == 0 || upstream_.options().max_calls != 0;
   while (unlisted_ != copies_.end() && pending_reads_ < (serial ? 1 : kMaxParallelReads)) {
     const client::Pager pager({unlisted_->first, prefix_end(unlisted_->first)}, revision_);
     read_page(std::make_shared<Listing>(Listing{unlisted_++, pager}));

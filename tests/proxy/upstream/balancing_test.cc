@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "proxy/upstream/call_limits.h"
 #include "proxy/upstream/upstream.h"
 #include "tests/proxy/upstream/cluster.h"
 
@@ -175,9 +174,8 @@ TEST(Balancing, APreferredMemberGetsAllButWhatTheLeaderCarriesOut) {
 }
 
 TEST(Balancing, CallsBeyondTheLimitAreRefusedAtOnce) {
-  CallLimits limits(2);
   Options options;
-  options.call_limits = &limits;
+  options.max_calls = 2;
   Cluster cluster(Balancer::kLeastRequest, kMembers, options);
   std::array<Recorder, 6> calls;
   for (Recorder& call : calls) cluster.unary(call, kRead, answering_after(1'000));
@@ -205,19 +203,6 @@ TEST(Balancing, CallsBeyondTheLimitAreRefusedAtOnce) {
   cluster.rig.sim.advance(1'000);
   for (size_t i = 1; i < calls.size(); ++i) EXPECT_EQ(calls[i].status(), "OK");
   EXPECT_EQ(cluster.call_once(kRead), StatusCode::kOk);
-}
-
-TEST(Balancing, TheLimitIsOneForAllLoops) {
-  CallLimits limits(1);
-  limits.of("m1:1").on_started();  // by another loop
-  Options options;
-  options.call_limits = &limits;
-  Cluster cluster(Balancer::kRoundRobin, kMembers, options);
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(cluster.call_once(kRead), StatusCode::kOk);
-  EXPECT_EQ(cluster.started("m1:1"), 0);
-  limits.of("m1:1").on_ended();
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(cluster.call_once(kRead), StatusCode::kOk);
-  EXPECT_EQ(cluster.started("m1:1"), 1);
 }
 
 }  // namespace

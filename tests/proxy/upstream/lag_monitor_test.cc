@@ -60,7 +60,7 @@ TEST_F(ImpairedMember, LosesItsSilentStreamsAndIsUsedAgainAfterItHasRecovered) {
   cluster.failing.clear();
   cluster.rig.sim.advance(2500);
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
-  cluster.rig.sim.advance(Endpoint::kRecoveryMs);
+  cluster.rig.sim.advance(Health::kRecoveryMs);
   EXPECT_EQ(share_of_30_calls("m2:1"), 10);
 }
 
@@ -96,7 +96,7 @@ TEST_F(ImpairedMember, IsNotTrustedJustBecauseItHasReconnected) {
   cluster.rig.network.reset_all("m2:1");
   cluster.rig.sim.advance(1500);
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
-  cluster.rig.sim.advance(Endpoint::kRecoveryMs);
+  cluster.rig.sim.advance(Health::kRecoveryMs);
   EXPECT_EQ(share_of_30_calls("m2:1"), 10);
 }
 

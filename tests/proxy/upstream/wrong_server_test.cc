@@ -6,40 +6,10 @@
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 #include "tests/proxy/upstream/cluster.h"
+#include "tests/proxy/upstream/fake_names.h"
 
 namespace gatehouse::upstream::testing {
 namespace {
-
-// Connects to the server that `routes` gives for an address, or else to the address itself.
-struct RoutingDialer final : net::Dialer {
-  explicit RoutingDialer(net::Dialer& network) : lower(network) {}
-
-  struct ListedDial final : net::Dial {
-    std::vector<std::string> resolved_ips() const override { return ips; }
-    std::unique_ptr<net::Dial> lower;
-    std::vector<std::string> ips;
-  };
-
-  std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
-    return dial_in_turn(address, 0, std::move(done));
-  }
-  std::unique_ptr<net::Dial> dial_in_turn(const std::string& address, size_t turn,
-                                          Done done) override {
-    std::string server = routes.contains(address) ? routes.at(address) : address;
-    auto attempt = std::make_unique<ListedDial>();
-    for (const std::string& each : listed) attempt->ips.push_back(each.substr(0, each.rfind(':')));
-    if (!listed.empty()) {
-      server = listed[turn % listed.size()];
-      if (!server.starts_with('m') && !server.starts_with('x')) server = listed.front();
-    }
-    attempt->lower = lower.dial(server, std::move(done));
-    return attempt;
-  }
-
-  std::vector<std::string> listed;  // if not empty, every address is a name for these servers
-  net::Dialer& lower;
-  std::map<std::string, std::string> routes;
-};
 
 struct WrongServer : ::testing::Test {
   using Origin = etcd::History::Origin;
@@ -48,10 +18,16 @@ struct WrongServer : ::testing::Test {
 
   WrongServer() {
     cluster.start(kOther);
-    for (const std::string& member : kMembers) cluster.cluster_ids[member] = 0xA;
+    for (const std::string& member : kMembers) {
+      cluster.cluster_ids[member] = 0xA;
+      dns.records[member] = {ip_of(member)};
+    }
+    dns.records[kOther] = {ip_of(kOther)};
     cluster.cluster_ids[kOther] = 0xB;
   }
   ~WrongServer() override { cluster.upstream.reset(); }
+
+  static std::string ip_of(const std::string& server) { return server.substr(0, server.rfind(':')); }
 
   // Without this, all servers behave as etcd.
   void set_histories(Origin others_origin,
@@ -69,26 +45,28 @@ struct WrongServer : ::testing::Test {
   void start_proxy(const std::vector<std::string>& endpoints = kMembers) {
     Options options = cluster.upstream->options();
     options.endpoints = endpoints;
-    options.fallback_dialer_for = [this](const std::string&) { return &fallback; };
+    options.name_dialer_for = [this](const std::string&) { return &dns; };
     cluster.upstream.reset();
-    cluster.upstream = std::make_unique<Upstream>(
-        cluster.rig.sim, cluster.rig.entropy,
-        [this](const std::string&) -> net::Dialer& { return resolving; }, options,
-        cluster.log.logger(), cluster.metrics);
-    cluster.rig.sim.advance(500);
+    cluster.connect(options);
+    cluster.rig.sim.advance(1500);
   }
 
-  // Routes the endpoints m1, m2, ... to these servers. Connections to kOther are not reset.
+  // Gives the addresses of m1, m2, ... to these servers. Connections to kOther are not reset.
   void route(const std::vector<std::string>& servers) {
     for (size_t i = 0; i < servers.size(); ++i) {
-      resolving.routes[kMembers[i]] = fallback.routes[kMembers[i]] = servers[i];
+      dns.owners[ip_of(kMembers[i])] = servers[i];
       cluster.rig.network.reset_all(kMembers[i]);
     }
   }
 
-  // Makes the endpoint a name for these servers. The first must be running.
+  // Makes the endpoint m1 a name for these servers, and the other members unreachable.
   void list(const std::vector<std::string>& servers) {
-    resolving.listed = fallback.listed = servers;
+    dns.records["m1:1"].clear();
+    for (const std::string& member : kMembers) dns.owners[ip_of(member)] = kNobody;
+    for (const std::string& server : servers) {
+      dns.records["m1:1"].push_back(ip_of(server));
+      dns.owners.erase(ip_of(server));
+    }
     for (const std::string& member : kMembers) cluster.rig.network.reset_all(member);
   }
 
@@ -123,8 +101,7 @@ struct WrongServer : ::testing::Test {
   }
 
   Cluster cluster;
-  RoutingDialer resolving{cluster.dialer};
-  RoutingDialer fallback{cluster.dialer};
+  FakeNames dns{cluster.rig.sim, cluster.dialer};
 };
 
 TEST_F(WrongServer, AnotherEtcdClusterIsNotUsed) {
@@ -219,16 +196,28 @@ TEST_F(WrongServer, ARememberedAddressIsUsedOnlyForTheSameHistory) {
   set_histories(Origin::kFounded);
   cluster.cluster_ids[kOther] = 0xA;
   start_proxy({"m1:1"});
-  route({kNobody});
-  fallback.routes["m1:1"] = kOther;
+  dns.records.erase("m1:1");
+  route({kOther});
   EXPECT_EQ(written(), "");
-  fallback.routes["m1:1"] = "m1:1";
+  Recorder refused;
+  cluster.unary(refused, kRead);
+  EXPECT_NE(refused.status().find("last address now leads to another server"), std::string::npos);
+  route({"m1:1"});
   EXPECT_EQ(written(), "m1");
   EXPECT_EQ(cluster.rig.network.open_connections(kOther), 0U);
-  route({kNobody});
-  EXPECT_EQ(written(), "");
   route({kOther});
+  EXPECT_EQ(written(), "");
+  dns.records["m1:1"] = {"m1"};
+  cluster.rig.sim.advance(NameLookups::kLongestRetryMs);
   EXPECT_EQ(written(), "x1") << "DNS confirms that the cluster was replaced";
+}
+
+TEST_F(WrongServer, AFormerAddressIsNotUsedWhileASlowLookupRuns) {
+  start_proxy({"m1:1"});
+  dns.lookup_ms = 3000;
+  dns.records["m1:1"] = {"m2"};
+  route({kOther});
+  EXPECT_EQ(written(), "m2");
 }
 
 TEST_F(WrongServer, TheOtherAddressesOfASoleEndpointComeBeforeAnotherCluster) {
@@ -256,35 +245,34 @@ TEST_F(WrongServer, UnreachableAddressesOfASoleEndpointOutvoteAnotherCluster) {
   EXPECT_EQ(written(), "") << "the former cluster is the stranger now";
 }
 
-TEST_F(WrongServer, AClusterThatIsReplacedAtAllAddressesOfOneFamilyIsFollowed) {
+TEST_F(WrongServer, ANewClusterIsFollowedOnceNoFormerAddressIsLeftInTheName) {
   set_histories(Origin::kFounded);
   cluster.start("x1b:1");
   cluster.cluster_ids["x1b:1"] = 0xB;
   cluster.status_metadata["x1b:1"] = cluster.status_metadata[kOther];
   start_proxy({"m1:1"});
-  list({kOther, "x1b:1", kNobody});
+  dns.records["m1:1"] = {"x1", "x1b", "m1"};
+  route({kNobody});
   EXPECT_EQ(written(), "");
-  list({kOther, "x1b:1", "::1:1"});
+  list({kOther, "x1b:1", kNobody});
   EXPECT_EQ(written(), "x1");
 }
 
 TEST_F(WrongServer, ARememberedAddressIsNotUsedForEtcd) {
   cluster.cluster_ids[kOther] = 0xA;
   start_proxy({"m1:1"});
-  route({kNobody});
-  fallback.routes["m1:1"] = kOther;
+  dns.records.erase("m1:1");
+  route({kOther});
   EXPECT_EQ(written(), "");
 }
 
-TEST_F(WrongServer, SwappedRememberedAddressesAreNotUsed) {
+TEST_F(WrongServer, SwappedRememberedAddressesLeadToTheRightMembers) {
   set_histories(Origin::kFounded);
   start_proxy();
-  route({kNobody, kNobody});
-  fallback.routes = {{"m1:1", "m2:1"}, {"m2:1", "m1:1"}};
-  EXPECT_EQ(written(), "m3");
-  resolving.routes.clear();
-  cluster.rig.sim.advance(3000);
-  EXPECT_EQ(written(), "m1");
+  dns.records.clear();
+  route({"m2:1", "m1:1"});
+  cluster.rig.sim.advance(100);
+  EXPECT_EQ(written(), "m1") << "the leader";
 }
 
 TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {
@@ -301,6 +289,7 @@ TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {
     stream.call->send("first");
     cluster.rig.sim.advance(10);
   }
+  cluster.rig.sim.advance(EndpointList::kFreshLookupMs);
   EXPECT_GT(cluster.started("m4:1"), 2);
   EXPECT_GT(cluster.statuses[kOther], 0);
   EXPECT_EQ(cluster.started(kOther), 0);

@@ -1,9 +1,11 @@
 #include "tests/sim/system/address_incidents.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 
 #include "member/membership/history_file.h"
+#include "proto/rpc.pb.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -113,6 +115,96 @@ void remembered_address(Deployment& deployment) {
   other.observe_and_finish();
 }
 
+// What the clients of one proxy have seen together while it changes to another cluster.
+struct Changeover {
+  uint64_t former_cluster_id = 0;
+  bool changed = false;  // a request has been answered by another cluster
+};
+
+// Writes and reads linearizably, in turn.
+class ChangeoverClient final : public Client {
+ public:
+  ChangeoverClient(Session& session, std::shared_ptr<Changeover> changeover)
+      : Client(session.world(), /*interval_ms=*/40),
+        session_(session),
+        changeover_(std::move(changeover)) {}
+
+  std::string describe() const override { return "client of a changing " + session_.describe(); }
+  bool recovered(uint64_t since_ms) override { return changed_ms_ >= since_ms; }
+
+ private:
+  void step() override {
+    writes_ = !writes_;
+    writes_ ? call<etcdserverpb::PutRequest, etcdserverpb::PutResponse>("/etcdserverpb.KV/Put")
+            : call<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range");
+  }
+
+  template <typename Request, typename Response>
+  void call(std::string_view path) {
+    Request request;
+    request.set_key(std::string(kAreas[0]) + "changeover");
+    session_.call<Response>(
+        path, request, /*timeout_ms=*/3000,
+        [this, after_change = changeover_->changed](const Status& status, const Response& response) {
+          if (!status.ok()) return;
+          const uint64_t cluster_id = response.header().cluster_id();
+          if (changeover_->former_cluster_id == 0) changeover_->former_cluster_id = cluster_id;
+          if (cluster_id != changeover_->former_cluster_id) {
+            changeover_->changed = true;
+            changed_ms_ = now_ms();
+          } else if (after_change) {
+            fail_safety("the former cluster has answered a request that followed the change");
+          }
+        });
+  }
+
+  Session& session_;
+  const std::shared_ptr<Changeover> changeover_;
+  bool writes_ = false;
+  uint64_t changed_ms_ = 0;
+};
+
+// The former cluster keeps its quorum, and most loops keep their connections to it.
+void name_moves_to_another_cluster(Deployment& deployment) {
+  World& world = deployment.world();
+  const OtherCluster other(deployment);
+  deployment.dismiss_clients();
+  ProxyHost& proxy = world.proxies.front();
+  proxy.start();
+  const auto changeover = std::make_shared<Changeover>();
+  std::vector<Client*> clients;
+  for (int i = 0; i < 8; ++i) {
+    deployment.add_client(proxy.host(), [&](Session& session) {
+      auto client = std::make_unique<ChangeoverClient>(session, changeover);
+      clients.push_back(client.get());
+      return client;
+    });
+  }
+  deployment.require("an answer", [&] { return changeover->former_cluster_id != 0; });
+  deployment.wait(world.kernel.between(0, 2000));
+  world.kernel.sockets().move_shared_name({OtherCluster::kHost});
+  deployment.kill(deployment.any_member());
+  const uint64_t moved_ms = world.kernel.now_ms();
+  deployment.require("every client to reach the new cluster", [&] {
+    return std::ranges::all_of(clients, [&](Client* each) { return each->recovered(moved_ms); });
+  });
+  deployment.wait(2500);
+}
+
+// Clients may pause no longer than with a list of endpoints and default flags.
+void frozen_member(Deployment& deployment) {
+  World& world = deployment.world();
+  world.bounds = kMemberFaultBounds;
+  for (const MemberHost& member : world.members) {
+    deployment.wait(world.kernel.between(0, 3000));
+    world.kernel.freeze(member.host(), true);
+    deployment.wait(kMemberFaultBounds.read_ms + 2000);
+    deployment.repair();
+    deployment.await_recovery();
+  }
+  deployment.finish();
+}
+
 // The third member reconnects while the addresses are swapped, and forwards renewals.
 void swapped_addresses(Deployment& deployment) {
   World& world = deployment.world();
@@ -179,6 +271,12 @@ AddressIncident choose_address_incident(uint64_t number) {
       {"restore without one host", restore_without_one_host, kThree},
       {"reused address of one member", reused_address_of_one_member, kThree},
       {"swapped addresses", swapped_addresses, kThree},
+      {"name moves to another cluster",
+       name_moves_to_another_cluster,
+       {.members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--threads=4"}},
+      {"frozen member behind a name, with rare probes",
+       frozen_member,
+       {.lease_ttl_s = 10, .members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--health-check-interval=10s"}},
   };
   return kAll[number % std::size(kAll)];
 }

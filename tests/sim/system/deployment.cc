@@ -122,6 +122,7 @@ void Deployment::add_proxy(HostId host, const Options& options) {
     flags.insert(flags.end(), {"--dns-addr=127.0.0.1:53", "--dns-zones=cluster.local"});
     if (has_account) flags.emplace_back("--dns-public");
   }
+  if (options.proxy_flag != nullptr) flags.emplace_back(options.proxy_flag);
   description_ += "; proxy";
   for (const std::string& flag : flags) description_ += " " + flag;
 

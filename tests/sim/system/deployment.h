@@ -34,6 +34,7 @@ class Deployment {
     bool wrong_clocks = false;
     bool watch_streams = false;           // the clients of watch_streams.h
     const char* sole_endpoint = nullptr;  // the only host name that proxies know
+    const char* proxy_flag = nullptr;     // overrides the flags that the seed chooses
   };
 
   // Chooses sizes and flags from the seed, and starts everything.
@@ -59,6 +60,10 @@ class Deployment {
   std::string damage(MemberHost& member, const std::string& key);
   // Adds a client that renews a lease at this member.
   void add_lease_holder(const MemberHost& member);
+  // Adds a client on a new connection to the server.
+  void add_client(HostId server, const std::function<std::unique_ptr<Client>(Session&)>& make) {
+    clients_.push_back(make(sessions_.emplace_back(world_, server, "root")));
+  }
   // Ends the clients with their load and their checks.
   void dismiss_clients();
 

@@ -114,12 +114,21 @@ std::unique_ptr<Attempt> resolve(EventLoop& loop, const std::string& host, uint1
 namespace net {
 
 std::unique_ptr<Dial> TcpDialer::dial(const std::string& address, Done done) {
-  return dial_in_turn(address, 0, std::move(done));
+  return kernel().sockets().dial(loop_, address, options_.timeout_ms, std::move(done));
 }
 
-std::unique_ptr<Dial> TcpDialer::dial_in_turn(const std::string& address, size_t turn, Done done) {
-  return kernel().sockets().dial(loop_, address, options_.timeout_ms, std::move(done),
-                                 options_.identifies_server, turn);
+std::unique_ptr<Dial> TcpDialer::resolve(const std::string& address, Resolved done) {
+  return kernel().sockets().resolve(loop_, address, std::move(done));
+}
+
+std::unique_ptr<Dial> TcpDialer::dial_at(const std::string& address, const Result<std::string>& ip,
+                                         Done done) {
+  if (ip.ok() && !ip->empty()) return dial(*ip + address.substr(address.rfind(':')), std::move(done));
+  return std::make_unique<system_sim::Delay>(
+      loop_, ip.ok() ? options_.timeout_ms : 0,
+      [why = ip.ok() ? unavailable("i/o timeout") : ip.status(), done = std::move(done)]() mutable {
+        done(why);
+      });
 }
 
 Result<std::unique_ptr<Listener>> Listener::listen(loop::EventLoop& loop, const Address& address,

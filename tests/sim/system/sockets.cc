@@ -13,6 +13,12 @@ namespace {
 constexpr std::string_view kSubnet = "127.0.1.";
 constexpr std::string_view kNamePrefix = "host-";
 
+// 0 if `text` has another form.
+HostId number_after(std::string_view prefix, std::string_view text) {
+  if (!text.starts_with(prefix)) return 0;
+  return ascii::parse_integer<HostId>(text.substr(prefix.size())).value_or(0);
+}
+
 }  // namespace
 
 std::string ip_of(HostId host) { return std::string(kSubnet) + std::to_string(host); }
@@ -141,24 +147,17 @@ struct Sockets::OpenPort : Port, std::enable_shared_from_this<OpenPort> {
 
 class Sockets::Dial final : public net::Dial {
  public:
-  // Connects to the first of `addresses` that does not refuse.
-  Dial(Sockets& sockets, env::Executor& executor, HostId from, std::vector<HostId> addresses,
+  Dial(Sockets& sockets, env::Executor& executor, HostId from, HostId address,
        uint16_t port, uint64_t timeout_ms, net::Dialer::Done done)
       : sockets_(sockets),
         executor_(executor),
         from_(from),
-        addresses_(std::move(addresses)),
-        to_(owner(addresses_.front()), port),
+        address_(address),
+        to_(owner(address), port),
         deadline_ms_(executor.now_ms() + timeout_ms),
         done_(std::move(done)),
         timer_(executor, [this] { attempt(); }) {
     timer_.arm(2 * sockets.delay_ms());
-  }
-
-  std::vector<std::string> resolved_ips() const override {
-    std::vector<std::string> ips(addresses_.size());
-    std::ranges::transform(addresses_, ips.begin(), ip_of);
-    return ips;
   }
 
  private:
@@ -173,7 +172,6 @@ class Sockets::Dial final : public net::Dial {
   }
 
   void attempt() {
-    while (refused() && current_ + 1 < addresses_.size()) to_.first = owner(addresses_[++current_]);
     const uint64_t now = executor_.now_ms();
     if (now < deadline_ms_ && sockets_.partitioned(from_, to_.first)) {
       return timer_.arm(std::min(kSynRetryMs, deadline_ms_ - now));
@@ -188,7 +186,7 @@ class Sockets::Dial final : public net::Dial {
     env::Executor& remote = *port->second->workers[worker];
     auto client = std::make_unique<Stream>(sockets_, executor_, from_, to_.first);
     auto server = std::make_unique<Stream>(sockets_, remote, to_.first, from_);
-    client->set_peer_address(addresses_[current_]);
+    client->set_peer_address(address_);
     client->connect(*server);
     port->second->enqueue(worker, std::move(server));
     done(std::unique_ptr<env::ByteStream>(std::move(client)));
@@ -197,9 +195,8 @@ class Sockets::Dial final : public net::Dial {
   Sockets& sockets_;
   env::Executor& executor_;
   const HostId from_;
-  const std::vector<HostId> addresses_;
-  size_t current_ = 0;
-  std::pair<HostId, uint16_t> to_;  // the host that has the current address
+  const HostId address_;
+  std::pair<HostId, uint16_t> to_;  // the host that has that address
   const uint64_t deadline_ms_;
   net::Dialer::Done done_;
   env::Timer timer_;
@@ -221,23 +218,25 @@ void Sockets::close_ports(HostId host) {
 }
 
 std::unique_ptr<net::Dial> Sockets::dial(env::Executor& executor, const std::string& address,
-                                         uint64_t timeout_ms, net::Dialer::Done done,
-                                         bool identifies_server, size_t turn) {
-  std::vector<HostId> hosts = {0};  // nobody listens there
+                                         uint64_t timeout_ms, net::Dialer::Done done) {
   const Result<net::Address> parsed = net::parse_address(address);
-  for (const std::string_view prefix : {kSubnet, kNamePrefix}) {
-    if (!parsed.ok() || !parsed->host.starts_with(prefix)) continue;
-    const HostId host =
-        ascii::parse_integer<HostId>(parsed->host.substr(prefix.size())).value_or(0);
-    if (!owners_.contains(host) || prefix == kSubnet || identifies_server) hosts.front() = host;
-  }
-  if (parsed.ok() && parsed->host == kSharedName) {
-    hosts = std::vector<HostId>{1, 2, 3};
-    std::rotate(hosts.begin(), hosts.begin() + static_cast<ptrdiff_t>(turn % hosts.size()),
-                hosts.end());
-  }
-  return std::make_unique<Dial>(*this, executor, scheduler_.host(), std::move(hosts),
+  const HostId host = parsed.ok() ? number_after(kSubnet, parsed->host) : 0;  // nobody listens at 0
+  return std::make_unique<Dial>(*this, executor, scheduler_.host(), host,
                                 parsed.ok() ? parsed->port : 0, timeout_ms, std::move(done));
+}
+
+std::unique_ptr<net::Dial> Sockets::resolve(env::Executor& executor, const std::string& address,
+                                            net::NameDialer::Resolved done) {
+  const std::string name = net::parse_address(address)->host;
+  return std::make_unique<Delay>(
+      executor, 2 * delay_ms(), [this, name, done = std::move(done)]() mutable {
+        const HostId host = number_after(kNamePrefix, name);
+        if (owners_.contains(host)) return done(unavailable("lookup " + name + ": no answer"));
+        const std::vector<HostId> hosts = name == kSharedName ? shared_name_ : std::vector{host};
+        std::vector<std::string> ips(hosts.size());
+        std::ranges::transform(hosts, ips.begin(), ip_of);
+        done(std::move(ips));
+      });
 }
 
 void Sockets::heal() {

@@ -23,9 +23,23 @@ namespace gatehouse::system_sim {
 // "127.0.1.<host>" and "http://127.0.1.<host>:<port>". No real socket is ever opened.
 std::string ip_of(HostId host);
 std::string url_of(HostId host, uint16_t port);
-// "host-<host>" resolves to ip_of(host). This name resolves to the addresses of hosts 1 to 3,
-// whoever has them, and its lookups never fail.
+// "host-<host>" resolves to ip_of(host). This name resolves to the addresses of hosts 1 to 3, unless
+// it has been moved, and its lookups never fail.
 inline constexpr const char* kSharedName = "members";
+
+// An attempt whose outcome is already known.
+class Delay final : public net::Dial {
+ public:
+  // `done` may destroy it.
+  Delay(env::Executor& executor, uint64_t ms, UniqueFunction<void()> done)
+      : timer_(executor, [this] { std::exchange(done_, nullptr)(); }), done_(std::move(done)) {
+    timer_.arm(ms);
+  }
+
+ private:
+  env::Timer timer_;
+  UniqueFunction<void()> done_;
+};
 
 class Sockets {
  public:
@@ -45,8 +59,9 @@ class Sockets {
   void close(const void* owner);
   void close_ports(HostId host);
   std::unique_ptr<net::Dial> dial(env::Executor& executor, const std::string& address,
-                                  uint64_t timeout_ms, net::Dialer::Done done,
-                                  bool identifies_server = false, size_t turn = 0);
+                                  uint64_t timeout_ms, net::Dialer::Done done);
+  std::unique_ptr<net::Dial> resolve(env::Executor& executor, const std::string& address,
+                                     net::NameDialer::Resolved done);
 
   // One way. The minimum is 1 ms.
   void set_max_delay(uint64_t ms) { max_delay_ms_ = ms; }
@@ -54,9 +69,9 @@ class Sockets {
   void partition(HostId a, HostId b) { partitions_.emplace(std::minmax(a, b)); }
   // A firewall rejects new connections in this direction, until heal().
   void refuse(HostId from, HostId to) { refused_.emplace(from, to); }
-  // Until heal(), new connections to the host's address reach `owner`. Lookups of its name fail, so
-  // a dialer of that name gets the remembered address if it identifies servers, or else an error.
+  // Until heal(), new connections to the host's address reach `owner`, and lookups of its name fail.
   void reassign_address(HostId host, HostId owner) { owners_[host] = owner; }
+  void move_shared_name(std::vector<HostId> hosts) { shared_name_ = std::move(hosts); }
   void heal();
   // Whether `local` holds a connection to or from `remote`.
   bool connected(HostId local, HostId remote) const;
@@ -81,6 +96,7 @@ class Sockets {
   std::set<std::pair<HostId, HostId>> partitions_;
   std::set<std::pair<HostId, HostId>> refused_;
   std::map<HostId, HostId> owners_;
+  std::vector<HostId> shared_name_ = {1, 2, 3};
   std::vector<Stream*> streams_;
 };
 

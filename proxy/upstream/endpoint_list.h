@@ -1,0 +1,118 @@
+// EndpointList: a route's view of its cluster. It holds the endpoints, what each has reported, the
+// members' health and the choice of a history. Pure; endpoint_table.h shares it between the loops.
+//
+// Each IP address of a configured name is an endpoint. A name stands for as many members as it has
+// addresses of one family, or for more if more answer. Its other addresses are *spares*, such as
+// the second address of a dual-stack member, or a closed ::1 beside 127.0.0.1. They have no vote.
+//
+// An address that has left its name has no vote either. It stays in use until it is disconnected,
+// or until one of the name's current addresses can take over.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "proxy/upstream/health.h"
+#include "proxy/upstream/history_choice.h"
+
+namespace gatehouse::upstream {
+
+struct EndpointId {
+  std::string name;  // as configured
+  std::string ip;    // empty unless `name` has a host name that has been resolved
+
+  bool operator==(const EndpointId&) const = default;
+};
+
+// Which server one connection has reached.
+struct Identity {
+  ReportedHistory history;
+  uint64_t member_id = 0;  // 0: unknown
+  uint64_t dialed_ms = 0;
+  bool certified = false;  // see net::Dial::certifies_name()
+};
+
+class EndpointList {
+ public:
+  // The first choice waits at most this long for the members to report their histories.
+  static constexpr uint64_t kFirstReportsMs = 1000;
+  // A DNS answer counts as current for this long.
+  static constexpr uint64_t kFreshLookupMs = 1000;
+  // Further addresses of a name are ignored.
+  static constexpr size_t kMaxAddressesPerName = 32;
+
+  struct Row {
+    // Whether `identity` has the history and the cluster ID that were reported last.
+    bool has_cluster_of(const Identity& identity) const;
+    // Null if the connection's member has not been probed, or belongs to another cluster.
+    const Health* health_of(const Identity& identity) const;
+
+    std::string ip;
+    bool listed = true;  // in the name's last DNS answer
+    bool spare = false;
+    bool pending = true;   // it has neither answered a probe nor failed yet
+    bool ejected = false;  // see outlier.h
+    Identity reported;     // by the newest connection of any loop
+    uint64_t reported_ms = 0;
+    uint64_t lost_ms = 0;  // when a connection was last lost
+    // There are several if the address is a load balancer's.
+    std::vector<Health> members;
+    // The unary calls in flight on all loops. Counted only if there is a limit.
+    std::shared_ptr<std::atomic<uint32_t>> calls = std::make_shared<std::atomic<uint32_t>>(0);
+  };
+
+  struct Name {
+    std::string text;
+    std::vector<Row> rows;  // never empty
+    bool wants_lookup = true;
+    uint64_t resolved_ms = 0;  // when a lookup last succeeded
+    Status lookup_error;       // of the last lookup
+  };
+
+  const std::vector<Name>& names() const { return names_; }
+  // These return null for what is not in the list. The functions below then change nothing.
+  const Name* find(const std::string& name) const;
+  const Row* find(const EndpointId& id) const;
+  const HistoryChoice& choice() const { return choice_; }
+  // If not 0, there is no choice yet, and no connection may be admitted until then at the latest.
+  uint64_t first_choice_ms() const { return first_choice_ms_; }
+
+  // A name's address may have been given to another server since the last lookup. This decides
+  // whether the report of a new connection counts.
+  enum class Trust : uint8_t { kAccept, kAwaitLookup, kRefuse };
+  Trust trust(const EndpointId& id, const Identity& identity) const;
+
+  // Names that stay keep their endpoints. There is at least one.
+  void set_names(const std::vector<std::string>& names, uint64_t now_ms);
+  void request_lookup(const std::string& name);
+  // After an error, the name keeps its addresses.
+  void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);
+  // Ignored if a newer connection has reached another cluster at that address.
+  void on_report(const EndpointId& id, const Identity& identity, uint64_t now_ms);
+  // A connection was lost, or could not be made. Loops that are still connected report again.
+  void on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms);
+  void set_ejected(const EndpointId& id, bool ejected);
+  // As Row::health_of(), but adds the member if it is new.
+  Health* health_of(const EndpointId& id, const Identity& identity, uint64_t now_ms);
+
+  // Must follow every change: determines the spares and chooses the history.
+  void settle(uint64_t now_ms);
+
+ private:
+  Name* find_name(const std::string& name);
+  Row* find_row(const EndpointId& id);
+  void await_first_reports(uint64_t now_ms);
+  std::vector<ReportedHistory> votes() const;
+  bool has_first_reports() const;
+  void remove_unlisted(Name& name) const;
+
+  std::vector<Name> names_;
+  HistoryChoice choice_;
+  uint64_t first_choice_ms_ = 0;
+};
+
+}  // namespace gatehouse::upstream
