@@ -152,8 +152,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                    [this](const std::string& address) -> net::NameDialer& {
                      return dialer_for(address, http_tls_);
                    }),
-      admin_{upstream_, http_dialer_,
-             shared.process.shutting_down} {
+      admin_{upstream_, http_dialer_, shared.process.shutting_down} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);

@@ -50,7 +50,7 @@ namespace gatehouse::proxy {
 
 struct RouteOptions {
   std::vector<std::string> hosts;  // whose requests are its own; canonical
-  upstream::Options upstream;  // the route adds its dialers, account, voucher and table
+  upstream::Options upstream;      // the route adds its dialers, account, voucher and table
   rpc::SubchannelOptions connection;
   services::Options services;
   rpc::ServerLimits server;

@@ -40,8 +40,8 @@ struct Abort {
   bool by_peer_reset = false;  // RST_STREAM from the peer; otherwise the connection went
   bool surely_not_processed =
       false;      // client side: REFUSED_STREAM, above GOAWAY's last stream, or never sent
-  bool crossed_goaway = false;  // client side: above the last stream of a GOAWAY without an error
   Status status;  // says what happened: "connection reset by peer", …
+  bool crossed_goaway = false;  // client side: above the last stream of a GOAWAY without an error
 };
 
 // ---- server side

@@ -389,7 +389,8 @@ std::unique_ptr<Dial> TcpDialer::resolve(const std::string& address, Resolved do
   return lookup;
 }
 
-std::unique_ptr<Dial> TcpDialer::dial_at(const std::string& address, const Result<std::string>& ip, Done done) {
+std::unique_ptr<Dial> TcpDialer::dial_at(const std::string& address, const Result<std::string>& ip,
+                                         Done done) {
   return std::make_unique<TcpDial>(loop_, options_, address, ip, std::move(done));
 }
 

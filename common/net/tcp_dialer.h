@@ -69,7 +69,8 @@ class TcpDialer final : public NameDialer {
 
   std::unique_ptr<Dial> dial(const std::string& address, Done done) override;
   std::unique_ptr<Dial> resolve(const std::string& address, Resolved done) override;
-  std::unique_ptr<Dial> dial_at(const std::string& address, const Result<std::string>& ip, Done done) override;
+  std::unique_ptr<Dial> dial_at(const std::string& address, const Result<std::string>& ip,
+                                Done done) override;
 
  private:
   loop::EventLoop& loop_;

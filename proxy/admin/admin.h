@@ -24,7 +24,7 @@ std::unique_ptr<rpc::ClientCall> check_members(
 // One route's members, on one loop. It outlives the handlers, and so does all that it refers to.
 struct Context {
   upstream::Upstream& upstream;
-  net::Dialer& http_dialer;  // for httpio::OneRequest
+  net::Dialer& http_dialer;                       // for httpio::OneRequest
   const std::atomic<bool>& shutting_down;         // set by the process, on any thread
 };
 

@@ -70,9 +70,9 @@ class Statuses final : public http::StreamHandler {
     if (const std::string token = member_token(); !token.empty()) {
       content.headers.add("authorization", token);
     }
-    return std::make_unique<httpio::OneRequest>(parts_.upstream.executor(),
-                                                parts_.http_dialer, address,
-                                                std::move(content), timeout_ms, std::move(done));
+    return std::make_unique<httpio::OneRequest>(parts_.upstream.executor(), parts_.http_dialer,
+                                                address, std::move(content), timeout_ms,
+                                                std::move(done));
   }
 
   void on_all(Result<httpio::Response> response) {

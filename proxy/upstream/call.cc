@@ -126,8 +126,7 @@ void Call::start_attempt(Endpoint& endpoint) {
   // The member may have been restarted on other data, and the call would arrive before the probe.
   const ReportedHistory& reported = endpoint.history();
   const HistoryChoice& choice = upstream_.list_.choice();
-  const uint64_t expected =
-      reported.current() ? choice.id() : choice.expected_id();
+  const uint64_t expected = reported.current() ? choice.id() : choice.expected_id();
   rpc::CallTarget& target =
       endpoint.connection().target({.lasting = kind_.stream, .urgent = for_leader_});
   if (expected == 0 || (reported.current() && reported.id() == expected)) {

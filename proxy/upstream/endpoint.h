@@ -234,9 +234,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // The connection.
   enum class Step : uint8_t {
     kUnidentified,
-    kRedialing,        // the endpoint has closed the connection, whose report still counts
-    kAwaitingLookup,   // see EndpointList::trust()
-    kIdentified,       // identity_ describes the server of the newest connection
+    kRedialing,       // the endpoint has closed the connection, whose report still counts
+    kAwaitingLookup,  // see EndpointList::trust()
+    kIdentified,      // identity_ describes the server of the newest connection
   };
   Step step_ = Step::kUnidentified;
   Identity identity_;

@@ -8,7 +8,8 @@
 namespace gatehouse::upstream {
 
 Load Endpoint::load(size_t index) const {
-  const bool recovered = health_.recovered_ms > since_ms_ && health_.recovered_ms <= executor_.now_ms();
+  const bool recovered =
+      health_.recovered_ms > since_ms_ && health_.recovered_ms <= executor_.now_ms();
   return {.index = index,
           .calls = calls_,
           .streams = streams_,
@@ -122,8 +123,9 @@ void Endpoint::end_orphaned_calls() {
   // Those that the new leader has received get a round to complete.
   if (executor_.now_us() < resumed_us + LagMonitor::kRoundMs * 1000) return;
   move_calls(etcd::errors::kLeaderFailed.status(), [&](const Call& call) {
-    if (call.first_part_us_) return false;  // the rest of its response does not depend on the leader
-    if (in_same_term(call)) return false;   // the member was only busy
+    if (call.first_part_us_)
+      return false;                        // the rest of its response does not depend on the leader
+    if (in_same_term(call)) return false;  // the member was only busy
     const bool forwarded = call.for_leader_ || call.kind_.stream;
     return forwarded && call.movable() && call.waiting_since_us().value_or(resumed_us) < resumed_us;
   });

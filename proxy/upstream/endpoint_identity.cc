@@ -48,7 +48,8 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
     if (connection_.has_unverified() && !is_trusted(found)) return false;
   }
   // A server that refuses Status would never clear what its predecessor has reported.
-  if (found.history.id() != history().id() || found.history.cluster_id() != history().cluster_id()) {
+  if (found.history.id() != history().id() ||
+      found.history.cluster_id() != history().cluster_id()) {
     health_.learner = false;
     health_.corrupt = false;
   }

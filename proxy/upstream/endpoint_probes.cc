@@ -77,7 +77,8 @@ void Endpoint::send_probe(uint64_t waited_ms) {
   // overload with handshakes.
   const uint64_t longest_ms = options_.longest_probe_ms();
   const uint64_t timeout_ms =
-      probed_ ? std::clamp(4 * status_took_ms(), options_.probe_timeout_ms, longest_ms) : longest_ms;
+      probed_ ? std::clamp(4 * status_took_ms(), options_.probe_timeout_ms, longest_ms)
+              : longest_ms;
   probe_timer_.cancel();
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();

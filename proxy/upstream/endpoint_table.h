@@ -48,7 +48,8 @@ class EndpointTable {
   }
   void unsubscribe(const void* subscriber) {
     const MutexLock lock(mutex_);
-    std::erase_if(subscribers_, [subscriber](const auto& each) { return each.first == subscriber; });
+    std::erase_if(subscribers_,
+                  [subscriber](const auto& each) { return each.first == subscriber; });
   }
 
  private:

@@ -44,8 +44,8 @@ bool LagMonitor::members_agree() const {
   const MemberStatus* const first = endpoints_.front()->status();
   return std::ranges::all_of(endpoints_, [&](const auto& endpoint) {
     const MemberStatus* const status = endpoint->status();
-    return first != nullptr && status != nullptr && status->revision != 0 && status->revision == first->revision &&
-           status->leader == first->leader;
+    return first != nullptr && status != nullptr && status->revision != 0 &&
+           status->revision == first->revision && status->leader == first->leader;
   });
 }
 

@@ -153,8 +153,8 @@ Status Upstream::history_conflict() const {
   if (foreign.empty() && !std::ranges::all_of(endpoints_, is_foreign)) return Status();
   const HistoryChoice& choice = list_.choice();
   const std::string own = choice.undecided() ? "it is not clear yet which one will remain"
-                                               : "no member of " + choice.describe() +
-                                                     ", which this proxy uses, can be reached";
+                                             : "no member of " + choice.describe() +
+                                                   ", which this proxy uses, can be reached";
   return unavailable("gatehouse-proxy: the members have different histories: " + own +
                      (foreign.empty() ? "" : "; " + foreign) +
                      ". Run gatehousectl doctor on all endpoints. To use the other history, "

@@ -81,7 +81,7 @@ struct Options {
   NameLookups::DialerFor name_dialer_for = [](const std::string&) { return nullptr; };
   Account* account = nullptr;  // outlives the upstream; null: own calls go without a name
   identity::Voucher* voucher = nullptr;  // outlives the upstream; null: no certificate users
-  EndpointTable* table = nullptr;  // outlives the upstream; null: it has a table of its own
+  EndpointTable* table = nullptr;        // outlives the upstream; null: it has a table of its own
   // This loop resolves the names, reports the members' health and polls the voucher's auth revision.
   bool first_loop = true;
 
@@ -246,7 +246,7 @@ class Upstream final : private env::TurnEndHook {
   EndpointTable& table_;
   EndpointList list_;  // a copy of the table's
   uint64_t list_version_ = 0;
-  uint64_t followed_changes_ = 0;  // of the choice
+  uint64_t followed_changes_ = 0;       // of the choice
   std::optional<NameLookups> lookups_;  // on the first loop
   std::unique_ptr<SignIn> sign_in_;  // where there is an account
   std::unique_ptr<Signer> signer_;   // where there is a voucher

@@ -185,22 +185,27 @@ def main() -> None:
     side_by_side.add_options(parser)
     parser.set_defaults(seconds=30)
     parser.add_argument("fleets", nargs="*", default=["bundle:100", "bundle:1000:2m", "defaults:100", "consul:100"],
-                        metavar="KIND:HOSTS[:TTL]", help="bundle, defaults (the bundle without its tuning) or consul; a multiple of "
-                        "ten; --services-ttl (default: %(default)s)")
+                        metavar="KIND:HOSTS[:TTL]", help="bundle, defaults (the bundle without its tuning), open (the bundle without "
+                        "authentication) or consul; a multiple of ten; --services-ttl (default: %(default)s)")
+    parser.add_argument("--threads", type=int, help="of each proxy, instead of the bundle's or the default")
     parser.add_argument("--at-rest", action="store_true", help="skip the deployment and the failures")
     options = parser.parse_args()
     consul = fleets.ConsulFleet.install() if any(each.startswith("consul") for each in options.fleets) else ""
     network.enter()
     columns: dict[str, Figures] = {}
     for kind, size, ttl, *_ in (f"{each}:".split(":") for each in options.fleets):
-        title = {"bundle": "Gatehouse", "defaults": "Gatehouse with default flags", "consul": "Consul"}[kind]
+        title = {"bundle": "Gatehouse", "defaults": "Gatehouse with default flags", "open": "Gatehouse without users",
+                 "consul": "Consul"}[kind]
         column = columns[f"{title}, {int(size):,} hosts" + (f", TTL {ttl}" if ttl else "")] = {}
         with contextlib.ExitStack() as stack:
             fleet = (fleets.ConsulFleet(stack, int(size), consul) if kind == "consul" else
-                     fleets.GatehouseFleet(stack, int(size), options.bin, defaults=kind == "defaults"))
+                     fleets.GatehouseFleet(stack, int(size), options.bin, kind))
             if ttl:
                 for host in fleet.hosts:
                     host.argv.append(f"--services-ttl={ttl}")
+            if options.threads and kind != "consul":
+                for host in fleet.hosts:
+                    host.argv.append(f"--threads={options.threads}")
             for figures in measure(fleet, options.seconds, events=not options.at_rest):
                 print(kind, size, figures, file=sys.stderr, flush=True)
                 column |= figures

@@ -66,11 +66,14 @@ class Fleet(abc.ABC):
 
 
 class GatehouseFleet(Fleet):
-    """As docs/production.md and docs/hosts.md set it up. With `defaults`, the bundle's tuning is removed."""
+    """As docs/production.md and docs/hosts.md set it up.
+
+    The kind "defaults" removes the bundle's tuning, and "open" disables authentication.
+    """
 
     domain = "web.cluster.local"
 
-    def __init__(self, stack: contextlib.ExitStack, size: int, programs: pathlib.Path, defaults: bool = False) -> None:
+    def __init__(self, stack: contextlib.ExitStack, size: int, programs: pathlib.Path, kind: str = "bundle") -> None:
         self.site = proxy_setups.Production(stack, programs, password=False)
         super().__init__(stack)
         self.servers = [member.daemon for member in self.site.members]
@@ -78,7 +81,9 @@ class GatehouseFleet(Fleet):
         self.site.shell("gatehouse-setup --install cluster/group-web.tar --no-start", "image")
         environment = self.site.settings("image", "proxy")
         config = pathlib.Path(environment.pop("GATEHOUSE_PROXY_CONFIG_FILE")).read_text(encoding="utf-8")
-        if defaults:
+        if kind == "open":
+            self.site.shell("cluster/ctl auth disable")
+        if kind == "defaults":
             config = re.sub(r"(?m)^(threads|connect-timeout|health-check-interval): .*", "", config)
         for host in range(size):
             directory = self.home / str(host)

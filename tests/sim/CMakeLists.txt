@@ -46,6 +46,12 @@ foreach(source ${edited})
     VERBATIM)
   list(APPEND copies ${overlay}/${source})
 endforeach()
+# The copy of a source that no longer has a bug would hide the source's later changes.
+file(GLOB_RECURSE obsolete ${overlay}/*)
+list(REMOVE_ITEM obsolete ${copies})
+if(obsolete)
+  file(REMOVE ${obsolete})
+endif()
 set(planted_units)
 foreach(library member_autopilot_policy member_backup_writer member_bootstrap member_history member_mvcc member_peers member_raft
                 member_replica member_transport member_wal proxy_feed proxy_upstream)

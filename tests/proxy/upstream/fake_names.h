@@ -47,7 +47,8 @@ class FakeNames final : public net::NameDialer {
 
  private:
   struct Later final : net::Dial {
-    Later(env::Executor& executor, UniqueFunction<void()> task) : timer(executor, std::move(task)) {}
+    Later(env::Executor& executor, UniqueFunction<void()> task)
+        : timer(executor, std::move(task)) {}
     env::Timer timer;
   };
 

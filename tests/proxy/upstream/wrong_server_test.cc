@@ -27,7 +27,9 @@ struct WrongServer : ::testing::Test {
   }
   ~WrongServer() override { cluster.upstream.reset(); }
 
-  static std::string ip_of(const std::string& server) { return server.substr(0, server.rfind(':')); }
+  static std::string ip_of(const std::string& server) {
+    return server.substr(0, server.rfind(':'));
+  }
 
   // Without this, all servers behave as etcd.
   void set_histories(Origin others_origin,

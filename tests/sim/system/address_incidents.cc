@@ -135,8 +135,9 @@ class ChangeoverClient final : public Client {
  private:
   void step() override {
     writes_ = !writes_;
-    writes_ ? call<etcdserverpb::PutRequest, etcdserverpb::PutResponse>("/etcdserverpb.KV/Put")
-            : call<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range");
+    writes_
+        ? call<etcdserverpb::PutRequest, etcdserverpb::PutResponse>("/etcdserverpb.KV/Put")
+        : call<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range");
   }
 
   template <typename Request, typename Response>
@@ -145,7 +146,8 @@ class ChangeoverClient final : public Client {
     request.set_key(std::string(kAreas[0]) + "changeover");
     session_.call<Response>(
         path, request, /*timeout_ms=*/3000,
-        [this, after_change = changeover_->changed](const Status& status, const Response& response) {
+        [this, after_change = changeover_->changed](const Status& status,
+                                                    const Response& response) {
           if (!status.ok()) return;
           const uint64_t cluster_id = response.header().cluster_id();
           if (changeover_->former_cluster_id == 0) changeover_->former_cluster_id = cluster_id;
@@ -276,7 +278,10 @@ AddressIncident choose_address_incident(uint64_t number) {
        {.members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--threads=4"}},
       {"frozen member behind a name, with rare probes",
        frozen_member,
-       {.lease_ttl_s = 10, .members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--health-check-interval=10s"}},
+       {.lease_ttl_s = 10,
+        .members = 3,
+        .sole_endpoint = kSharedName,
+        .proxy_flag = "--health-check-interval=10s"}},
   };
   return kAll[number % std::size(kAll)];
 }

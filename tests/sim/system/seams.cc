@@ -123,7 +123,8 @@ std::unique_ptr<Dial> TcpDialer::resolve(const std::string& address, Resolved do
 
 std::unique_ptr<Dial> TcpDialer::dial_at(const std::string& address, const Result<std::string>& ip,
                                          Done done) {
-  if (ip.ok() && !ip->empty()) return dial(*ip + address.substr(address.rfind(':')), std::move(done));
+  if (ip.ok() && !ip->empty())
+    return dial(*ip + address.substr(address.rfind(':')), std::move(done));
   return std::make_unique<system_sim::Delay>(
       loop_, ip.ok() ? options_.timeout_ms : 0,
       [why = ip.ok() ? unavailable("i/o timeout") : ip.status(), done = std::move(done)]() mutable {

@@ -147,8 +147,8 @@ struct Sockets::OpenPort : Port, std::enable_shared_from_this<OpenPort> {
 
 class Sockets::Dial final : public net::Dial {
  public:
-  Dial(Sockets& sockets, env::Executor& executor, HostId from, HostId address,
-       uint16_t port, uint64_t timeout_ms, net::Dialer::Done done)
+  Dial(Sockets& sockets, env::Executor& executor, HostId from, HostId address, uint16_t port,
+       uint64_t timeout_ms, net::Dialer::Done done)
       : sockets_(sockets),
         executor_(executor),
         from_(from),
