@@ -18,7 +18,8 @@ DnsExchange::DnsExchange(int epoll_fd, const NameConfig& config, const SocketAdd
       query_(std::move(query)),
       retry_ms_(config.retry_ms),
       retry_at_ms_(now_ms + config.retry_ms),
-      deadline_ms_(now_ms + config.timeout_ms),
+      first_attempt_ends_ms_(now_ms + config.timeout_ms),
+      deadline_ms_(now_ms + config.attempts * config.timeout_ms),
       tcp_(config.tcp_only) {
   open();
 }
@@ -33,7 +34,8 @@ void DnsExchange::advance(uint64_t now_ms) {
   if (now_ms >= deadline_ms_) return finish(State::kTimedOut);
   if (now_ms >= retry_at_ms_) {
     slow_ = true;
-    retry_ms_ *= 2;
+    constexpr uint64_t kLongestRetryMs = 2000;
+    if (retry_ms_ < kLongestRetryMs) retry_ms_ *= 2;
     retry_at_ms_ = now_ms + retry_ms_;
     if (!tcp_) unsent_ = query_.encode();
   }

@@ -26,7 +26,10 @@ class DnsExchange {
   uint64_t due_ms() const;
   // Times out now, if it is still waiting.
   void abandon();
+  // Another nameserver has answered, so this one gets NameConfig::timeout_ms only once.
+  void limit_to_one_attempt() { deadline_ms_ = first_attempt_ends_ms_; }
 
+  bool is_overdue(uint64_t now_ms) const { return now_ms >= deadline_ms_; }
   State state() const { return state_; }
   // Whether it has gone without an answer for NameConfig::retry_ms.
   bool slow() const { return slow_; }
@@ -44,8 +47,9 @@ class DnsExchange {
   int epoll_fd_;
   SocketAddress server_;
   DnsQuery query_;
-  uint64_t retry_ms_;  // doubles
+  uint64_t retry_ms_;  // doubles up to a limit
   uint64_t retry_at_ms_;
+  uint64_t first_attempt_ends_ms_;
   uint64_t deadline_ms_;
   State state_ = State::kWaiting;
   bool slow_ = false;

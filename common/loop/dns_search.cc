@@ -99,9 +99,11 @@ std::optional<DnsSearch::Answer> DnsSearch::advance(uint64_t now_ms) {
   for (Candidate& candidate : candidates_) {
     candidate.cut_off = now_ms >= candidate.cutoff_ms;
     for (Question& question : candidate.questions) {
+      for (DnsExchange& exchange : question) exchange.advance(now_ms);
+      const bool answered = is_answered(question);
       for (DnsExchange& exchange : question) {
-        exchange.advance(now_ms);
-        if (candidate.cut_off) exchange.abandon();
+        if (answered) exchange.limit_to_one_attempt();
+        if (candidate.cut_off || exchange.is_overdue(now_ms)) exchange.abandon();
       }
     }
   }
@@ -116,7 +118,11 @@ std::optional<DnsSearch::Answer> DnsSearch::advance(uint64_t now_ms) {
     NameProgress progress = progress_of(candidate.questions);
     const bool found = !progress.records.empty();
     const bool nonexistent = !found && is_nonexistent(candidate.questions, types_);
-    if (found || nonexistent) {
+    const auto is_reachable = [this](const DnsRecord& each) {
+      return config_.has_route(each.value);
+    };
+    if (nonexistent ||
+        (progress.undecided && std::ranges::any_of(progress.records, is_reachable))) {
       candidate.cutoff_ms = std::min(candidate.cutoff_ms, now_ms + config_.other_family_ms);
     }
     if (found && (progress.undecided || may_appear)) return std::nullopt;

@@ -10,8 +10,9 @@
 // public nameserver may deny a name that a slow private one knows. Such a denial only lets the next
 // name be asked for in advance.
 //
-// Some networks drop the queries for one address family. So once a name has records of one type, or
-// its A query has shown that it does not exist, the other type gets NameConfig::other_family_ms.
+// Some networks drop the queries for one address family. So once a name has an address that this
+// host has a route to, or its A query has shown that it does not exist, the other type gets only
+// NameConfig::other_family_ms.
 //
 // The channels of c-ares are not used: they discard late replies, and their rules for errors and
 // search domains vary between versions.

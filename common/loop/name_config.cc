@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "common/base/ascii.h"
+#include "common/loop/internals.h"
 
 namespace gatehouse::loop {
 namespace {
@@ -49,12 +50,15 @@ std::string_view without_final_dot(std::string_view name) {
 
 void apply_option(std::string_view option, NameConfig& config) {
   constexpr int kMaxTimeoutS = 30;  // as in resolv.conf(5)
+  constexpr int kMaxAttempts = 5;
   const std::string_view name = take_until(option, ":");
   if (name == "use-vc") config.tcp_only = true;
   int number = 0;
   if (std::from_chars(option.data(), option.data() + option.size(), number).ec != std::errc())
     return;
   if (name == "ndots") config.ndots = number;
+  if (name == "attempts")
+    config.attempts = static_cast<uint64_t>(std::clamp(number, 1, kMaxAttempts));
   if (name == "timeout")
     config.timeout_ms = static_cast<uint64_t>(std::clamp(number, 1, kMaxTimeoutS)) * 1'000;
 }
@@ -119,12 +123,17 @@ NameConfig NameConfig::of_system() {
   if (gethostname(host_name.data(), host_name.size() - 1) != 0) host_name[0] = '\0';
   // A static program has no dynamic loader, and cannot load the modules that nsswitch.conf names.
   const bool is_static = getauxval(AT_BASE) == 0;
-  return parse({.resolv_conf = file_text("/etc/resolv.conf"),
-                .nsswitch_conf = is_static ? "" : file_text("/etc/nsswitch.conf"),
-                .hosts = file_text("/etc/hosts"),
-                .host_name = host_name.data(),
-                .local_domain = variable_text("LOCALDOMAIN"),
-                .res_options = variable_text("RES_OPTIONS")});
+  NameConfig config = parse({.resolv_conf = file_text("/etc/resolv.conf"),
+                             .nsswitch_conf = is_static ? "" : file_text("/etc/nsswitch.conf"),
+                             .hosts = file_text("/etc/hosts"),
+                             .host_name = host_name.data(),
+                             .local_domain = variable_text("LOCALDOMAIN"),
+                             .res_options = variable_text("RES_OPTIONS")});
+  config.has_route = [](const std::string& ip) {
+    const Result<SocketAddress> address = SocketAddress::ip(ip, 1);
+    return address.ok() && source_address_for(*address).ok();
+  };
+  return config;
 }
 
 std::vector<std::string> NameConfig::search_names(const std::string& name) const {

@@ -43,8 +43,11 @@ struct NameConfig {
 
   uint64_t retry_ms = 500;      // of silence, before the next nameserver is asked too
   uint64_t timeout_ms = 5'000;  // for one nameserver to answer one question
+  uint64_t attempts = 2;        // it gets the timeout so many times if no other has answered
   // For the addresses of one family after those of the other. It lets a lost query be repeated.
   uint64_t other_family_ms = 600;
+  // Whether this host can send packets to an IP address.
+  bool (*has_route)(const std::string& ip) = [](const std::string&) { return true; };
 };
 
 }  // namespace gatehouse::loop

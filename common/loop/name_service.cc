@@ -70,12 +70,9 @@ std::pair<int, AddressClass> rank_of(const std::string& ip) {
   constexpr std::pair kNoRoute{2, AddressClass::kGlobal};
   const Result<SocketAddress> address = SocketAddress::ip(ip, 1);
   if (!address.ok()) return kNoRoute;
-  // Connecting a UDP socket chooses a route and sends nothing.
-  const UniqueFd probe(::socket(address->family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  if (!probe.valid() || ::connect(probe.get(), address->get(), address->size()) != 0)
-    return kNoRoute;
-  const Result<SocketAddress> source = bound_address(probe.get(), ip);
-  return {source.ok() && class_of(*source) == class_of(*address) ? 0 : 1, class_of(*address)};
+  const Result<SocketAddress> source = source_address_for(*address);
+  if (!source.ok()) return kNoRoute;
+  return {class_of(*source) == class_of(*address) ? 0 : 1, class_of(*address)};
 }
 
 Texts in_connection_order(const Texts& ips) {

@@ -3,8 +3,8 @@
 //
 // A key or prefix becomes a candidate when it is read serializably, or watched, for the second time.
 // Its list is limited to kSmallBytes unless the clients have read it whole. The census adds ranges
-// with steady traffic, whose lists may take half of the bytes that it has counted. Only requests that a member has
-// accepted count, so a client without permission cannot have anything mirrored.
+// with steady traffic, whose lists may take half of the bytes that it has counted. Only requests
+// that a member has accepted count, so a client without permission cannot have anything mirrored.
 //
 // Thread: any.
 #pragma once

@@ -59,6 +59,11 @@ Feed::~Feed() {
   wake_->close();
 }
 
+void Feed::set(Contents contents) {
+  const Condition now = mirror_.condition();
+  set({contents, now.audience, now.supply});
+}
+
 void Feed::set(Audience audience) {
   const Condition now = mirror_.condition();
   set({now.contents, audience, now.supply});
@@ -309,8 +314,7 @@ void Feed::on_verified() {
   }
   if (mirror_.verified()) {
     proven_history_ = id;
-    const Condition now = mirror_.condition();
-    if (now.contents == Contents::kMixed) set({Contents::kProven, now.audience, now.supply});
+    if (mirror_.condition().contents == Contents::kMixed) set(Contents::kProven);
   }
   if (watch_call_) return;
   if (mirror_.condition().supply == Supply::kInterrupted) return watch();
@@ -514,8 +518,7 @@ void Feed::publish(const FeedResponse& response) {
   const int64_t reached = response.events > 0 ? response.last_applied : response.header.revision;
   const int64_t last = std::max(mirror_.store.revision(), reached);
   if (last > mirror_.store.revision() && watch_connection_ > verifier_->connection()) {
-    const Condition now = mirror_.condition();
-    set({Contents::kMixed, now.audience, now.supply});
+    set(Contents::kMixed);
   }
   metrics_.events_in.add(response.applied);
   mirror_.count_changes(response.applied);

@@ -88,6 +88,7 @@ class Feed final : private rpc::ClientHandler,
   };
 
   void set(Condition next) { mirror_.set_condition(next, executor_.now_ms()); }
+  void set(Contents contents);
   void set(Audience audience);
   void set(Supply supply);
   bool listed() const { return mirror_.condition().listed(); }

@@ -78,8 +78,6 @@ class Misses {
   // `metadata` goes with the request. Returns whether an upstream call was shared.
   bool ask(const rpc::Metadata& metadata, std::string_view request, bool may_join, Waiter& waiter);
   void cancel(Waiter& waiter);
-  // Nobody waits for a member.
-  bool idle() const { return flights_.empty(); }
 
  private:
   friend class Waiter;

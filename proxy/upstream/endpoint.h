@@ -64,6 +64,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   const EndpointId& id() const { return id_; }
   const std::string& address() const { return id_.name; }
   rpc::Subchannel& connection() { return connection_; }
+  const rpc::Subchannel& connection() const { return connection_; }
   TokenRefresher& tokens() { return tokens_; }
 
   // --- The list.

@@ -7,9 +7,14 @@
 
 namespace gatehouse::upstream {
 
+using Lookup = EndpointList::Lookup;
+
 Result<std::string> Endpoint::on_dial() {
   const bool again = std::exchange(dialed_ms_, executor_.now_ms()).has_value();
-  if (again && dialer_.has_host_name()) upstream_.request_lookup(id_.name);
+  if (again && dialer_.has_host_name()) {
+    const bool failing = connection_.state() == rpc::ChannelState::kTransientFailure;
+    upstream_.request_lookup(id_.name, failing ? Lookup::kSoon : Lookup::kNow);
+  }
   const EndpointList::Name* const name = upstream_.list_.find(id_.name);
   if (id_.ip.empty() && name != nullptr && !name->lookup_error.ok()) return name->lookup_error;
   return id_.ip;
@@ -65,7 +70,7 @@ bool Endpoint::is_trusted(const Identity& found) {
   if (trust == EndpointList::Trust::kAccept) return true;
   if (trust == EndpointList::Trust::kAwaitLookup) {
     step_ = Step::kAwaitingLookup;
-    upstream_.request_lookup(id_.name);
+    upstream_.request_lookup(id_.name, Lookup::kNow);
     return false;
   }
   const EndpointList::Name* const name = list.find(id_.name);
@@ -102,7 +107,7 @@ void Endpoint::follow_list() {
     case Step::kRedialing:
       break;
     case Step::kAwaitingLookup:
-      if (!name.wants_lookup) probe_soon();
+      if (name.wanted == Lookup::kNone) probe_soon();
       break;
     case Step::kIdentified:
       // Perhaps only another loop's connection has failed, and not the member.

@@ -106,15 +106,15 @@ void EndpointList::set_names(const std::vector<std::string>& names, uint64_t now
   await_first_reports(now_ms);
 }
 
-void EndpointList::request_lookup(const std::string& name) {
-  if (Name* const found = find_name(name)) found->wants_lookup = true;
+void EndpointList::request_lookup(const std::string& name, Lookup when) {
+  if (Name* const found = find_name(name)) found->wanted = std::max(found->wanted, when);
 }
 
 void EndpointList::on_lookup(const std::string& name, Result<std::vector<std::string>> ips,
                              uint64_t now_ms) {
   Name* const found = find_name(name);
   if (found == nullptr) return;
-  found->wants_lookup = false;
+  found->wanted = Lookup::kNone;
   found->lookup_error = ips.status();
   if (!ips.ok()) return;
   CHECK(!ips->empty());
@@ -190,7 +190,8 @@ std::vector<ReportedHistory> EndpointList::votes() const {
   std::vector<ReportedHistory> reports;
   for (const Name& name : names_) {
     for (const Row& row : name.rows) {
-      if (row.listed && !row.spare) reports.push_back(row.reported.history);
+      const bool present = row.listed || row.reported.history.current();
+      if (present && !row.spare) reports.push_back(row.reported.history);
     }
   }
   return reports;

@@ -5,8 +5,9 @@
 // addresses of one family, or for more if more answer. Its other addresses are *spares*, such as
 // the second address of a dual-stack member, or a closed ::1 beside 127.0.0.1. They have no vote.
 //
-// An address that has left its name has no vote either. It stays in use until it is disconnected,
-// or until one of the name's current addresses can take over.
+// An address that has left its name keeps serving and voting until it is disconnected, or until one
+// of the name's current addresses can take over. So a wrong DNS answer does not take the proxy away
+// from members that it is connected to.
 #pragma once
 
 #include <atomic>
@@ -40,8 +41,8 @@ class EndpointList {
  public:
   // The first choice waits at most this long for the members to report their histories.
   static constexpr uint64_t kFirstReportsMs = 1000;
-  // A DNS answer counts as current for this long.
-  static constexpr uint64_t kFreshLookupMs = 1000;
+  // A DNS answer vouches for the connections that are dialed within this time, as at the start.
+  static constexpr uint64_t kFreshLookupMs = 100;
   // Further addresses of a name are ignored.
   static constexpr size_t kMaxAddressesPerName = 32;
 
@@ -65,10 +66,13 @@ class EndpointList {
     std::shared_ptr<std::atomic<uint32_t>> calls = std::make_shared<std::atomic<uint32_t>>(0);
   };
 
+  // kNow: a connection depends on the answer.
+  enum class Lookup : uint8_t { kNone, kSoon, kNow };
+
   struct Name {
     std::string text;
     std::vector<Row> rows;  // never empty
-    bool wants_lookup = true;
+    Lookup wanted = Lookup::kNow;
     uint64_t resolved_ms = 0;  // when a lookup last succeeded
     Status lookup_error;       // of the last lookup
   };
@@ -88,7 +92,7 @@ class EndpointList {
 
   // Names that stay keep their endpoints. There is at least one.
   void set_names(const std::vector<std::string>& names, uint64_t now_ms);
-  void request_lookup(const std::string& name);
+  void request_lookup(const std::string& name, Lookup when);
   // After an error, the name keeps its addresses.
   void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);
   // Ignored if a newer connection has reached another cluster at that address.

@@ -73,12 +73,12 @@ void Endpoint::on_probe_timer() {
 }
 
 void Endpoint::send_probe(uint64_t waited_ms) {
-  // A slow member gets more time, and a new connection the most, so that a fleet does not answer an
-  // overload with handshakes.
+  // There is more time if all members are slow, and the most on a new connection, so that a fleet
+  // does not answer an overload with handshakes.
   const uint64_t longest_ms = options_.longest_probe_ms();
-  const uint64_t timeout_ms =
-      probed_ ? std::clamp(4 * status_took_ms(), options_.probe_timeout_ms, longest_ms)
-              : longest_ms;
+  const uint64_t timeout_ms = probed_ ? std::clamp(4 * upstream_.lag_monitor_.fastest_status_ms(),
+                                                   options_.probe_timeout_ms, longest_ms)
+                                      : longest_ms;
   probe_timer_.cancel();
   probed_us_ = executor_.now_us();
   probed_ms_ = executor_.now_ms();

@@ -6,21 +6,14 @@
 
 namespace gatehouse::upstream {
 
-namespace {
-
-// If even the fastest member is slow to report its status, the cluster is overloaded or far away.
-// Rounds that end before their probes would never stop, and a whole fleet's would sustain an
-// overload. Status needs no quorum, so an election does not lengthen a round.
-uint64_t round_length_ms(const std::vector<std::unique_ptr<Endpoint>>& endpoints) {
+uint64_t LagMonitor::fastest_status_ms() const {
   std::optional<uint64_t> fastest_ms;
-  for (const auto& endpoint : endpoints) {
+  for (const auto& endpoint : endpoints_) {
     if (!endpoint->connected()) continue;
     fastest_ms = std::min(fastest_ms.value_or(UINT64_MAX), endpoint->status_took_ms());
   }
-  return std::clamp(3 * fastest_ms.value_or(0), LagMonitor::kRoundMs, ReadProbe::kTimeoutMs);
+  return fastest_ms.value_or(0);
 }
-
-}  // namespace
 
 void LagMonitor::on_status(Endpoint& endpoint) {
   if (endpoints_.size() < 2) return;
@@ -73,13 +66,16 @@ void LagMonitor::run_round() {
   for (const auto& endpoint : endpoints_) {
     if (!endpoint->read_probe().succeeded()) continue;
     endpoint->set_lagging(false);
-    if (endpoint->rank() <= Rank::kEjected) current = endpoint.get();
+    if (endpoint->rank() <= Rank::kEjected && !endpoint->leaving()) current = endpoint;
   }
 
   const bool any_hung = std::any_of(endpoints_.begin(), endpoints_.end(), [](const auto& e) {
     return e->lagging() && !e->making_progress();
   });
-  const uint64_t round_ms = round_length_ms(endpoints_);
+  // If even the fastest member is slow to report its status, the cluster is overloaded or far away.
+  // Rounds that end before their probes would never stop, and a whole fleet's would sustain an
+  // overload. Status needs no quorum, so an election does not lengthen a round.
+  const uint64_t round_ms = std::clamp(3 * fastest_status_ms(), kRoundMs, ReadProbe::kTimeoutMs);
   bool unresolved = false;
   bool calls_waiting = false;
   for (const auto& endpoint : endpoints_) {

@@ -16,7 +16,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <vector>
 
 #include "common/env/executor.h"
@@ -35,14 +34,16 @@ class LagMonitor {
   static constexpr uint32_t kFastRounds = 40;
   static constexpr uint64_t kSlowRoundMs = 500;
 
-  // Both outlive it. The list may change between turns.
-  LagMonitor(env::Executor& executor, const std::vector<std::unique_ptr<Endpoint>>& endpoints)
+  // Both outlive it. The list may change between turns, and includes the endpoints that are leaving.
+  LagMonitor(env::Executor& executor, const std::vector<Endpoint*>& endpoints)
       : endpoints_(endpoints), timer_(executor, [this] { run_round(); }) {}
 
   // A call has begun to wait for a response.
   void schedule_round() {
     if (!timer_.armed()) timer_.arm(kRoundMs);
   }
+  // How long the fastest connected member took to report its status.
+  uint64_t fastest_status_ms() const;
   // A Status probe has ended, with or without a response.
   void on_status(Endpoint& endpoint);
   // The members' health may have changed, also through another loop's probe or verdict.
@@ -54,7 +55,7 @@ class LagMonitor {
   void send_deferred_probes();
   void run_round();
 
-  const std::vector<std::unique_ptr<Endpoint>>& endpoints_;
+  const std::vector<Endpoint*>& endpoints_;
   env::Timer timer_;
   uint32_t rounds_in_a_row_ = 0;
 };

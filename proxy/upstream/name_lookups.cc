@@ -15,16 +15,18 @@ NameLookups::NameLookups(env::Executor& executor, const EndpointList& list, Dial
 void NameLookups::update() {
   std::erase_if(lookups_, [this](const auto& each) { return list_.find(each.first) == nullptr; });
   for (const EndpointList::Name& name : list_.names()) {
-    net::NameDialer* const dialer = name.wants_lookup ? dialer_for_(name.text) : nullptr;
+    if (name.wanted == EndpointList::Lookup::kNone) continue;
+    net::NameDialer* const dialer = dialer_for_(name.text);
     if (dialer == nullptr) continue;
     Lookup& lookup = lookups_.try_emplace(name.text, *this).first->second;
-    if (lookup.attempt || lookup.pause.armed()) continue;
+    const bool urgent = name.wanted == EndpointList::Lookup::kNow && lookup.retry_ms == 0;
+    if (lookup.attempt || (lookup.pause.armed() && !urgent)) continue;
     lookup.attempt = dialer->resolve(
         name.text, [this, &lookup, text = name.text](Result<std::vector<std::string>> ips) {
           executor_.destroy_later(std::move(lookup.attempt));
           lookup.retry_ms =
               ips.ok() ? 0 : std::clamp(2 * lookup.retry_ms, kFirstRetryMs, kLongestRetryMs);
-          lookup.pause.arm(ips.ok() ? EndpointList::kFreshLookupMs : lookup.retry_ms);
+          lookup.pause.arm(ips.ok() ? kPauseMs : lookup.retry_ms);
           on_result_(text, std::move(ips));
         });
   }

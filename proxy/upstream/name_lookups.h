@@ -1,5 +1,5 @@
 // NameLookups: resolves the endpoints' host names for all loops of a route. A name is looked up at
-// the start and whenever one of its addresses is dialed again, but with a pause between lookups.
+// the start and whenever one of its addresses is dialed again.
 //
 // Thread: the executor's.
 #pragma once
@@ -19,6 +19,8 @@ namespace gatehouse::upstream {
 
 class NameLookups {
  public:
+  // The pause after a success, unless a connection is waiting for the next lookup.
+  static constexpr uint64_t kPauseMs = 1000;
   // The pause after a failure doubles from the first to the second.
   static constexpr uint64_t kFirstRetryMs = 250;
   static constexpr uint64_t kLongestRetryMs = 8000;
@@ -40,7 +42,7 @@ class NameLookups {
 
     std::unique_ptr<net::Dial> attempt;
     env::Timer pause;
-    uint64_t retry_ms = 0;
+    uint64_t retry_ms = 0;  // 0 after a success
   };
 
   env::Executor& executor_;

@@ -50,11 +50,8 @@ Upstream::~Upstream() {
   sign_in_.reset();
   signer_.reset();
   CHECK_MSG(held_.empty(), "calls outlive their upstream");
-  for (const auto* endpoints : {&endpoints_, &leaving_}) {
-    for (const auto& endpoint : *endpoints) {
-      CHECK_MSG(!endpoint->busy(), "calls outlive their upstream");
-    }
-  }
+  for (const Endpoint* endpoint : all_)
+    CHECK_MSG(!endpoint->busy(), "calls outlive their upstream");
 }
 
 std::unique_ptr<rpc::ClientCall> Upstream::start(std::string_view path, CallKind kind,
@@ -97,7 +94,8 @@ void Upstream::end_outage_wait() {
 }
 
 Status Upstream::why_unreachable() const {
-  const Status& error = endpoints_.front()->connection().last_error();
+  const Endpoint& first = **std::ranges::min_element(endpoints_, {}, &Endpoint::spare);
+  const Status& error = first.connection().last_error();
   return unavailable("gatehouse-proxy: no member is reachable" +
                      (error.ok() ? "" : ": " + error.message()));
 }
@@ -193,6 +191,10 @@ void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
     if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
     lag_monitor_.on_status(endpoint);
   }
+  // The name may have gained the address of a better member.
+  if (!endpoint.healthy() && !endpoint.id().ip.empty()) {
+    request_lookup(endpoint.address(), EndpointList::Lookup::kSoon);
+  }
 }
 
 std::optional<MemberStatus> Upstream::status_of(uint64_t member_id) const {
@@ -244,6 +246,7 @@ void Upstream::on_member_lost() {
 }
 
 void Upstream::on_turn_end() {
+  std::erase_if(all_, [](const Endpoint* each) { return each->leaving() && !each->busy(); });
   std::erase_if(leaving_, [](const auto& endpoint) { return !endpoint->busy(); });
 }
 
@@ -317,8 +320,7 @@ Endpoint* Upstream::pick(CallKind kind, bool for_leader,
 }
 
 void Upstream::tell(debug::Part& part) const {
-  for (const auto& endpoint : endpoints_) endpoint->tell(part);
-  for (const auto& endpoint : leaving_) endpoint->tell(part);
+  for (const Endpoint* endpoint : all_) endpoint->tell(part);
 }
 
 }  // namespace gatehouse::upstream

@@ -186,7 +186,7 @@ class Upstream final : private env::TurnEndHook {
     table_.change(this, executor_.now_ms(), std::move(edit));
     read_list();
   }
-  void request_lookup(const std::string& name);
+  void request_lookup(const std::string& name, EndpointList::Lookup when);
   // Opens and closes connections, and admits and moves calls. It must not run in a callback of a
   // connection or of a client's call.
   void follow_list();
@@ -255,8 +255,9 @@ class Upstream final : private env::TurnEndHook {
   Preference preference_;
   RetryBudget retry_budget_;
   std::vector<std::unique_ptr<Endpoint>> endpoints_;
-  // No longer in the list, but calls are under way there.
+  // They get no new calls, but still have some.
   std::vector<std::unique_ptr<Endpoint>> leaving_;
+  std::vector<Endpoint*> all_;    // of both lists
   std::vector<Load> candidates_;  // scratch of pick
   uint64_t reconnect_from_ms_ = 0;
   uint64_t last_connection_ = 0;
@@ -265,7 +266,7 @@ class Upstream final : private env::TurnEndHook {
   env::Timer follow_timer_{executor_, [this] { follow_list(); }};
   env::Timer first_choice_timer_{executor_, [this] { change_list([](EndpointList&) {}); }};
   std::function<void()> connection_listener_;
-  LagMonitor lag_monitor_{executor_, endpoints_};
+  LagMonitor lag_monitor_{executor_, all_};
   env::Lifetime lifetime_;
 };
 

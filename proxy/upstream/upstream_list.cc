@@ -20,11 +20,11 @@ std::vector<std::string> Upstream::endpoints() const {
   return addresses;
 }
 
-void Upstream::request_lookup(const std::string& name) {
+void Upstream::request_lookup(const std::string& name, EndpointList::Lookup when) {
   refresh_list();
   const EndpointList::Name* const known = list_.find(name);
-  if (known == nullptr || known->wants_lookup) return;
-  change_list([&](EndpointList& list) { list.request_lookup(name); });
+  if (known == nullptr || known->wanted >= when) return;
+  change_list([&](EndpointList& list) { list.request_lookup(name, when); });
 }
 
 void Upstream::read_list() {
@@ -42,9 +42,7 @@ void Upstream::read_list() {
       if (list_.find(name.text) == nullptr) metrics_.healthy.remove({name.text});
     }
   }
-  for (const auto* endpoints : {&endpoints_, &leaving_}) {
-    for (const auto& endpoint : *endpoints) endpoint->read_list();
-  }
+  for (Endpoint* endpoint : all_) endpoint->read_list();
   follow_list_soon();
 }
 
@@ -56,14 +54,10 @@ void Upstream::follow_list() {
   if (lookups_) lookups_->update();
   update_endpoints();
 
-  std::vector<Endpoint*> all;
-  for (const auto* endpoints : {&endpoints_, &leaving_}) {
-    for (const auto& endpoint : *endpoints) all.push_back(endpoint.get());
-  }
   const uint64_t changes = list_.choice().changes();
   const bool changed = std::exchange(followed_changes_, changes) != changes;
-  for (Endpoint* endpoint : all) endpoint->follow_list();
-  for (Endpoint* endpoint : all) {
+  for (Endpoint* endpoint : all_) endpoint->follow_list();
+  for (Endpoint* endpoint : all_) {
     if (endpoint->take_wrong_data()) on_wrong_data(*endpoint);
     if (changed) endpoint->end_established_streams();
   }
@@ -110,6 +104,10 @@ void Upstream::update_endpoints() {
   const size_t first_new = leaving_.size();
   for (auto& endpoint : before) {
     if (endpoint) leaving_.push_back(std::move(endpoint));
+  }
+  all_.clear();
+  for (const auto* endpoints : {&endpoints_, &leaving_}) {
+    for (const auto& endpoint : *endpoints) all_.push_back(endpoint.get());
   }
   for (size_t i = first_new; i < leaving_.size(); ++i) leaving_[i]->leave();
   on_attempt_ended();

@@ -39,6 +39,12 @@ TEST(NameConfig, TheTimeoutIsFromOneToThirtySeconds) {
   EXPECT_EQ(timeout_ms("timeout:x timeout"), 5'000U);
 }
 
+TEST(NameConfig, ThereAreOneToFiveAttempts) {
+  EXPECT_EQ(NameConfig::parse({}).attempts, 2U);
+  EXPECT_EQ(NameConfig::parse({.resolv_conf = "options attempts:0"}).attempts, 1U);
+  EXPECT_EQ(NameConfig::parse({.resolv_conf = "options attempts:9"}).attempts, 5U);
+}
+
 TEST(NameConfig, InvalidNameserversAreSkipped) {
   const NameConfig config =
       NameConfig::parse({.resolv_conf = "nameserver\nnameserver x\nnameserver fd00::1\n"});

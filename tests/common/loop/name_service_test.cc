@@ -153,6 +153,7 @@ TEST(NameService, ALaterNameWinsOnceTheEarlierOneIsDeniedOrTimesOut) {
 
   config.servers[0] = dead.address();
   config.timeout_ms = 500;
+  config.attempts = 1'000'000;  // which do not apply, because the second has answered
   const auto began = std::chrono::steady_clock::now();
   EXPECT_THAT(found_by(query_addresses_in(config, "db")), ElementsAre("127.0.0.2"));
   EXPECT_GE(std::chrono::steady_clock::now() - began, std::chrono::milliseconds(500));
@@ -204,6 +205,26 @@ TEST(NameService, OneFamilyIsEnoughIfTheOtherGetsNoAnswer) {
   const Fake ipv6(ignoring(DnsType::kA, both_families));
   EXPECT_THAT(found_by(host_on_a_loop(config_with({ipv6.address()}), "m")).addresses,
               ElementsAre(ipv6_loopback_record()));
+}
+
+TEST(NameService, WaitsForASlowFamilyIfTheOtherHasNoRoute) {
+  const Fake server([late = slow(both_families)](const DnsQuery& query) {
+    return query.type == DnsType::kA ? late(query) : both_families(query);
+  });
+  NameConfig config = config_with({server.address()});
+  config.other_family_ms = 1;
+  config.has_route = [](const std::string& ip) { return ip != "::1"; };
+  EXPECT_THAT(found_by(query_addresses_in(config, "m")), ::testing::Contains("127.0.0.1"));
+}
+
+TEST(NameService, ALaterNameWaitsForAllAttemptsIfNoNameserverAnswers) {
+  const Fake server([late = slow(zone_of("a.test", 1))](const DnsQuery& query) {
+    return query.name == "db.a.test." ? late(query) : zone_of("b.test", 2)(query);
+  });
+  NameConfig config = config_with({server.address()});
+  config.timeout_ms = 50;  // the fifth query is sent after 150 ms
+  config.attempts = 1000;
+  EXPECT_THAT(found_by(query_addresses_in(config, "db")), ElementsAre("127.0.0.1"));
 }
 
 TEST(NameService, SearchesPastANonexistentNameWhoseAaaaGetsNoAnswer) {

@@ -112,11 +112,11 @@ TEST(EndpointList, TrustsAnAddressOnlyWithProof) {
       {"another history", 7, 1, 8, 1, false, false, Trust::kAwaitLookup},
       {"another history after a lookup", 7, 1, 8, 0, false, false, Trust::kAccept},
       {"another history without DNS", 7, 1, 8, 5000, false, true, Trust::kRefuse},
-      {"etcd after a recent lookup", 0, 1, 0, 900, false, false, Trust::kAccept},
+      {"etcd after a recent lookup", 0, 1, 0, 90, false, false, Trust::kAccept},
       {"etcd after an old lookup", 0, 1, 0, 5000, false, false, Trust::kAwaitLookup},
       {"etcd without DNS", 0, 1, 0, 5000, false, true, Trust::kRefuse},
       {"etcd with a certificate", 0, 1, 0, 5000, true, true, Trust::kAccept},
-      {"another etcd with a certificate", 0, 2, 0, 900, true, false, Trust::kAwaitLookup},
+      {"another etcd with a certificate", 0, 2, 0, 90, true, false, Trust::kAwaitLookup},
   };
   for (const Case& each : cases) {
     EndpointList list;

@@ -174,27 +174,47 @@ TEST_F(Loops, UseEachAddressOfANameAfterOneLookup) {
 }
 
 TEST_F(Loops, ChangeToAnotherClusterTogether) {
-  start_other_cluster({"x1:1", "x2:1"});
-  start_with_name({"m1", "m2", "m3"});
+  start_other_cluster({"x1:1"});
+  start_with_name({"m1"});
   Recorder stream;
   swap_in(4);
   cluster_.begin(stream, kStream, "/test.Echo/Chat");
   stream.call->send("first");
   swap_in(4);
-  dns_.records[kName] = {"x1", "x2", "x3"};
-  cluster_.stop("m3:1");
-  bool changed = false;
-  for (int ms = 0; ms < 2000; ++ms) {
-    cluster_.puts.clear();
-    loops_that_serve();
-    ASSERT_FALSE(changed && (cluster_.puts.contains("m1:1") || cluster_.puts.contains("m2:1")));
-    changed = changed || cluster_.puts.contains("x1:1");
-    cluster_.rig.sim.advance(1);
-  }
-  EXPECT_TRUE(changed);
+  pass_intervals(1);
+  // As behind a load balancer, only a new connection reaches the other cluster.
+  dns_.owners["m1"] = "x1:1";
+  cluster_.connect(options_);
+  EXPECT_EQ(cluster_.put_once(), StatusCode::kOk);
   EXPECT_EQ(loops_that_serve(), loops_.size());
+  EXPECT_EQ(cluster_.puts["m1:1"], 0);
   EXPECT_EQ(stream.code(), StatusCode::kUnavailable);
   EXPECT_EQ(cluster_.log.count("the history of the cluster has changed"), 1U);
+  cluster_.upstream.reset();
+}
+
+TEST_F(Loops, FollowDnsToAnotherClusterOnlyOnceTheFormerMembersAreDisconnected) {
+  start_other_cluster({"x1:1", "x2:1"});
+  start_with_name({"m1", "m2", "m3"});
+  dns_.records[kName] = {"x1", "x2", "x3"};
+  cluster_.stop("m3:1");
+  pass_intervals(5);
+  loops_that_serve();
+  EXPECT_EQ(cluster_.puts["m1:1"], std::ssize(loops_));
+  cluster_.stop("m1:1");
+  cluster_.stop("m2:1");
+  pass_intervals(1);
+  loops_that_serve();
+  EXPECT_EQ(cluster_.puts["x1:1"], std::ssize(loops_));
+}
+
+TEST_F(Loops, FindTheNewAddressesOfANameWhenItsMemberFails) {
+  start_with_name({"m2"});
+  dns_.records[kName] = {"m1", "m2"};
+  cluster_.without_leader = "m2:1";
+  pass_intervals(1);
+  loops_that_serve();
+  EXPECT_EQ(cluster_.puts["m1:1"], std::ssize(loops_));
 }
 
 TEST_F(Loops, KeepFormerAddressesUntilTheNewOnesServe) {

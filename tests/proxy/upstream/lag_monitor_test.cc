@@ -64,6 +64,16 @@ TEST_F(ImpairedMember, LosesItsSilentStreamsAndIsUsedAgainAfterItHasRecovered) {
   EXPECT_EQ(share_of_30_calls("m2:1"), 10);
 }
 
+TEST_F(ImpairedMember, LosesItsStreamsAlsoAfterItHasLeftTheEndpoints) {
+  open_streams();
+  cluster.upstream->set_endpoints({"m1:1"});
+  cluster.rig.sim.advance(5000);
+  EXPECT_EQ(ended(streams), 0);
+  cluster.failing = {"m2:1"};
+  cluster.rig.sim.advance(3500);
+  EXPECT_EQ(ended(streams), 1);
+}
+
 TEST_F(ImpairedMember, IsNotTestedUntilItsStreamsHaveMissedSomething) {
   for (const std::string& member : kMembers) cluster.status_revisions[member] = 5;
   cluster.rig.sim.advance(2500);

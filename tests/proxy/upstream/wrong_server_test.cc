@@ -50,7 +50,7 @@ struct WrongServer : ::testing::Test {
     options.name_dialer_for = [this](const std::string&) { return &dns; };
     cluster.upstream.reset();
     cluster.connect(options);
-    cluster.rig.sim.advance(1500);
+    cluster.rig.sim.advance(500);
   }
 
   // Gives the addresses of m1, m2, ... to these servers. Connections to kOther are not reset.
@@ -291,7 +291,6 @@ TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {
     stream.call->send("first");
     cluster.rig.sim.advance(10);
   }
-  cluster.rig.sim.advance(EndpointList::kFreshLookupMs);
   EXPECT_GT(cluster.started("m4:1"), 2);
   EXPECT_GT(cluster.statuses[kOther], 0);
   EXPECT_EQ(cluster.started(kOther), 0);

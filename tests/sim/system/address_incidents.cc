@@ -166,7 +166,7 @@ class ChangeoverClient final : public Client {
   uint64_t changed_ms_ = 0;
 };
 
-// The former cluster keeps its quorum, and most loops keep their connections to it.
+// The former cluster keeps running, and the loops lose their connections to it one by one.
 void name_moves_to_another_cluster(Deployment& deployment) {
   World& world = deployment.world();
   const OtherCluster other(deployment);
@@ -185,8 +185,11 @@ void name_moves_to_another_cluster(Deployment& deployment) {
   deployment.require("an answer", [&] { return changeover->former_cluster_id != 0; });
   deployment.wait(world.kernel.between(0, 2000));
   world.kernel.sockets().move_shared_name({OtherCluster::kHost});
-  deployment.kill(deployment.any_member());
   const uint64_t moved_ms = world.kernel.now_ms();
+  for (int resets = 0; resets < 100 && !changeover->changed; ++resets) {
+    world.kernel.sockets().reset_any_connection(proxy.host(), deployment.any_member().host());
+    deployment.wait(world.kernel.between(0, 200));
+  }
   deployment.require("every client to reach the new cluster", [&] {
     return std::ranges::all_of(clients, [&](Client* each) { return each->recovered(moved_ms); });
   });

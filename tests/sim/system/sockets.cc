@@ -55,6 +55,10 @@ class Sockets::Stream final : public env::ByteStream {
     other_ = nullptr;
     receive(Kind::kReset, {});
   }
+  void reset_both_ends() {
+    if (other_ != nullptr) other_->reset_if_on(local_);
+    reset_if_on(local_);
+  }
   void schedule() {
     if (incoming_.empty() || sink_ == nullptr || timer_.armed()) return;
     const uint64_t now = executor_.now_ms();
@@ -249,6 +253,12 @@ void Sockets::heal() {
 bool Sockets::connected(HostId local, HostId remote) const {
   return std::ranges::any_of(streams_,
                              [&](const Stream* each) { return each->joins(local, remote); });
+}
+
+void Sockets::reset_any_connection(HostId local, HostId remote) {
+  std::vector<Stream*> between = streams_;
+  std::erase_if(between, [&](const Stream* each) { return !each->joins(local, remote); });
+  if (!between.empty()) between[entropy_.below(between.size())]->reset_both_ends();
 }
 
 void Sockets::reset_connections(HostId host) {

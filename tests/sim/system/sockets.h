@@ -77,6 +77,8 @@ class Sockets {
   bool connected(HostId local, HostId remote) const;
   // Both ends of every connection of the host see a reset.
   void reset_connections(HostId host);
+  // The same for one of the connections between the two, if there are any.
+  void reset_any_connection(HostId local, HostId remote);
 
   uint64_t delivered() const { return delivered_; }
 
