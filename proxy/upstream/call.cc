@@ -282,7 +282,7 @@ void Call::on_finish(const rpc::CallResult& result) {
 
 bool Call::other_endpoint_may_vote() const {
   return std::ranges::any_of(upstream_.endpoints_, [this](const auto& other) {
-    return other.get() != endpoint_ && other->rank() != Rank::kLearner;
+    return other.get() != endpoint_ && !other->spare() && other->rank() != Rank::kLearner;
   });
 }
 
@@ -296,7 +296,7 @@ bool Call::token_may_be_too_new(const rpc::CallResult& result) const {
 bool Call::repeat(bool usable_only) {
   tried_.push_back(endpoint_);
   Endpoint* const next = upstream_.pick(kind_, for_leader_, tried_);
-  if (next == nullptr || (usable_only && next->rank() > Rank::kRecovering)) return false;
+  if (next == nullptr || (usable_only && !next->usable())) return false;
   start_attempt(*next);
   return true;
 }

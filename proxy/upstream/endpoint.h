@@ -103,6 +103,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
                    executor_.now_ms());
   }
   bool healthy() const;
+  // It is connected and healthy, and no learner.
+  bool usable() const { return rank() <= Rank::kRecovering; }
   // The response to the last probe; null if that has failed or was refused.
   const MemberStatus* status() const {
     return probed_ && health_.status ? &*health_.status : nullptr;

@@ -1,4 +1,5 @@
 // The part of Endpoint that checks which server a connection has reached, and admits calls.
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -52,11 +53,12 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
     found.certified = dialer_.certified();
     if (connection_.has_unverified() && !is_trusted(found)) return false;
   }
-  // A server that refuses Status would never clear what its predecessor has reported.
   if (found.history.id() != history().id() ||
       found.history.cluster_id() != history().cluster_id()) {
+    // A server that refuses Status would never clear what its predecessor has reported.
     health_.learner = false;
     health_.corrupt = false;
+    if (!first) found.dialed_ms = std::max(executor_.now_ms(), found.dialed_ms + 1);
   }
   identity_ = std::move(found);
   step_ = Step::kIdentified;
@@ -91,9 +93,9 @@ bool Endpoint::is_trusted(const Identity& found) {
 
 void Endpoint::follow_list() {
   log_connection_failure();
+  if (foreign_) connection_.fail_waiting(not_answered(fault()));
   const EndpointList& list = upstream_.list_;
   const EndpointList::Row* const row = leaving_ ? nullptr : list.find(id_);
-  if (foreign_) connection_.fail_waiting(not_answered(fault()));
   if (row == nullptr) return connection_.fail_waiting(not_answered("it is no longer an endpoint"));
   const EndpointList::Name& name = *list.find(id_.name);
   switch (step_) {

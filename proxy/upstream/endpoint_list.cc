@@ -122,8 +122,9 @@ void EndpointList::on_lookup(const std::string& name, Result<std::vector<std::st
   const bool first = rows.front().ip.empty();
   found->resolved_ms = now_ms;
   // Nameservers rotate their answers, which must not change the addresses that are used.
-  std::ranges::stable_partition(
-      *ips, [&](const std::string& ip) { return find_in(rows, ip, &Row::ip) != nullptr; });
+  std::stable_partition(ips->begin(), ips->end(), [&](const std::string& ip) {
+    return find_in(rows, ip, &Row::ip) != nullptr;
+  });
   ips->resize(std::min(ips->size(), kMaxAddressesPerName));
   for (Row& row : rows) row.listed = std::ranges::count(*ips, row.ip) > 0;
   for (const std::string& ip : *ips) {
@@ -137,7 +138,7 @@ void EndpointList::on_report(const EndpointId& id, const Identity& identity, uin
   if (row == nullptr) return;
   Identity& reported = row->reported;
   if (!row->has_cluster_of(identity)) {
-    if (identity.dialed_ms < reported.dialed_ms && reported.history.current()) return;
+    if (identity.dialed_ms <= reported.dialed_ms && reported.history.current()) return;
     row->members.clear();
   }
   reported.history.update(identity.history, now_ms);

@@ -33,7 +33,7 @@ struct EndpointId {
 struct Identity {
   ReportedHistory history;
   uint64_t member_id = 0;  // 0: unknown
-  uint64_t dialed_ms = 0;
+  uint64_t dialed_ms = 0;  // or when the cluster behind the open connection changed
   bool certified = false;  // see net::Dial::certifies_name()
 };
 
@@ -95,7 +95,7 @@ class EndpointList {
   void request_lookup(const std::string& name, Lookup when);
   // After an error, the name keeps its addresses.
   void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);
-  // Ignored if a newer connection has reached another cluster at that address.
+  // Ignored while a connection that is at least as new reaches another cluster at that address.
   void on_report(const EndpointId& id, const Identity& identity, uint64_t now_ms);
   // A connection was lost, or could not be made. Loops that are still connected report again.
   void on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms);

@@ -19,13 +19,15 @@ void MemberSync::ask() {
   options.deadline_ms = upstream_.executor().now_ms() + upstream_.options().longest_probe_ms();
   Target target(upstream_, {.repeat = Repeat::kUntilAnswered, .own = true});
   call_ = rpc::call_unary(target, client::kMemberList.path, options, /*request=*/"",
-                          [this](const rpc::CallResult& result, std::string_view response) {
-                            on_answer(result, response);
+                          [this, asked = upstream_.endpoints()](const rpc::CallResult& result,
+                                                                std::string_view response) {
+                            timer_.arm(interval_ms_);
+                            // After a reload, the answer may be from a cluster that the operator has left.
+                            if (asked == upstream_.endpoints()) on_answer(result, response);
                           });
 }
 
 void MemberSync::on_answer(const rpc::CallResult& result, std::string_view response) {
-  timer_.arm(interval_ms_);
   if (!result.status.ok()) {
     LOG_WARN_LIMITED(upstream_.logger(), "cannot refresh the endpoints from the member list",
                      {"error", result.status});

@@ -24,6 +24,9 @@ class NameLookups {
   // The pause after a failure doubles from the first to the second.
   static constexpr uint64_t kFirstRetryMs = 250;
   static constexpr uint64_t kLongestRetryMs = 8000;
+  // A name that has resolved before may only be missing while its members restart, and leases depend
+  // on its return. For so many failures in a row, its pause is at most kPauseMs.
+  static constexpr uint32_t kPromptRetries = 60;
 
   // Returns null if the address has no host name.
   using DialerFor = std::function<net::NameDialer*(const std::string& address)>;
@@ -42,8 +45,10 @@ class NameLookups {
 
     std::unique_ptr<net::Dial> attempt;
     env::Timer pause;
-    uint64_t retry_ms = 0;  // 0 after a success
+    uint32_t failures = 0;  // in a row
   };
+
+  static uint64_t pause_ms(uint32_t failures, bool known);
 
   env::Executor& executor_;
   const EndpointList& list_;

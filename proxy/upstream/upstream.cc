@@ -192,7 +192,7 @@ void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
     lag_monitor_.on_status(endpoint);
   }
   // The name may have gained the address of a better member.
-  if (!endpoint.healthy() && !endpoint.id().ip.empty()) {
+  if (endpoint.connected() && !endpoint.usable() && !endpoint.id().ip.empty()) {
     request_lookup(endpoint.address(), EndpointList::Lookup::kSoon);
   }
 }
@@ -219,7 +219,7 @@ Alarms Upstream::alarms() const {
 
 bool Upstream::all_have_wrong_data() const {
   return std::all_of(endpoints_.begin(), endpoints_.end(),
-                     [](const auto& e) { return e->rank() >= Rank::kCorrupt; });
+                     [](const auto& e) { return e->rank() >= Rank::kCorrupt || e->spare(); });
 }
 
 uint64_t Upstream::next_connection() {
@@ -252,12 +252,12 @@ void Upstream::on_turn_end() {
 
 bool Upstream::usable() const {
   return std::any_of(endpoints_.begin(), endpoints_.end(),
-                     [](const auto& e) { return e->rank() <= Rank::kRecovering; });
+                     [](const auto& e) { return e->usable(); });
 }
 
 bool Upstream::has_leader() const {
   return std::ranges::any_of(endpoints_, [](const auto& e) {
-    return e->rank() <= Rank::kRecovering && e->status() != nullptr && e->status()->leader != 0;
+    return e->usable() && e->status() != nullptr && e->status()->leader != 0;
   });
 }
 
@@ -297,6 +297,7 @@ Endpoint* Upstream::pick(CallKind kind, bool for_leader,
     if (std::find(tried.begin(), tried.end(), &endpoint) != tried.end()) continue;
     if (endpoint.connection_number() > kind.max_connection) continue;
     const Rank rank = endpoint.rank();
+    if (endpoint.spare() && rank == Rank::kBroken) continue;
     const std::pair order(rank, endpoint.spare());
     if (order > best || (rank == Rank::kCorrupt && !all_have_wrong_data())) continue;
     if (order < best) {

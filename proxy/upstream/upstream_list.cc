@@ -79,7 +79,7 @@ Endpoint* Upstream::find_endpoint(const EndpointId& id) const {
 bool Upstream::needs_spares(const EndpointList::Name& name) const {
   return std::ranges::any_of(name.rows, [&](const EndpointList::Row& row) {
     const Endpoint* const endpoint = find_endpoint({name.text, row.ip});
-    return !row.spare && (endpoint == nullptr || !endpoint->connected());
+    return !row.spare && (endpoint == nullptr || !endpoint->usable());
   });
 }
 

@@ -68,8 +68,8 @@ TEST_F(OneName, GivesADualStackStrangerOneVote) {
   report("a", server(1, 1, now_ms));
   report("b", server(1, 2, now_ms));
   list.on_lost({"name", "b"}, server(1, 2, now_ms), now_ms);
-  report("a", server(2, 1, now_ms));
-  report("::a", server(2, 1, now_ms));
+  report("a", server(2, 1, now_ms + 1));
+  report("::a", server(2, 1, now_ms + 1));
   EXPECT_EQ(list.choice().cluster_id(), 1U);
 }
 
@@ -88,6 +88,7 @@ TEST_F(OneName, AnOlderConnectionDoesNotBringBackTheFormerCluster) {
   report("a", server(1, 1, now_ms));
   report("a", server(2, 1, now_ms + 1));
   report("a", server(1, 1, now_ms));
+  report("a", server(1, 1, now_ms + 1));
   EXPECT_EQ(list.choice().cluster_id(), 2U);
   EXPECT_EQ(list.choice().changes(), 1U);
 }

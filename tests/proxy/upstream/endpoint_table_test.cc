@@ -277,6 +277,36 @@ TEST_F(Loops, BackOffWhileANameDoesNotExist) {
   EXPECT_EQ(loops_that_serve(), loops_.size());
 }
 
+TEST_F(Loops, ReconnectPromptlyWhenANameReturnsWithItsMember) {
+  start_with_name({"m1"});
+  dns_.records.clear();
+  cluster_.stop("m1:1");
+  cluster_.rig.sim.advance(16'000);
+  dns_.records[kName] = {"m2"};
+  cluster_.rig.sim.advance(NameLookups::kPauseMs + 100);
+  EXPECT_EQ(loops_that_serve(), loops_.size());
+}
+
+TEST_F(Loops, TryASpareBeforeACorruptMember) {
+  dns_.owners["::2"] = "nobody:1";
+  start_with_name({"m1", "::2"});
+  cluster_.errors["m1:1"] = "memberID:1 alarm:CORRUPT";
+  pass_intervals(1);
+  EXPECT_EQ(loops_that_serve(), loops_.size()) << "it is all there is";
+  dns_.owners["::2"] = "m2:1";
+  pass_intervals(1);
+  loops_that_serve();
+  EXPECT_EQ(cluster_.puts["m2:1"], std::ssize(loops_));
+}
+
+TEST_F(Loops, FindAVoterThatJoinsALearnersName) {
+  cluster_.learners = {"m2:1"};
+  start_with_name({"m2"});
+  dns_.records[kName] = {"m1", "m2"};
+  pass_intervals(1);
+  EXPECT_EQ(loops_that_serve(), loops_.size());
+}
+
 TEST_F(Loops, CallsWaitForASlowFirstLookup) {
   dns_.lookup_ms = 2 * kIntervalMs + 800;
   start_with_name({"m1", "m2", "m3"});

@@ -327,6 +327,18 @@ TEST(MemberSync, TakesTheClientUrlsOfTheVotingMembers) {
   EXPECT_EQ(cluster.upstream->endpoints(), (std::vector<std::string>{"m2:1", "m3:1"}));
 }
 
+TEST(MemberSync, DoesNotUndoAReload) {
+  Cluster cluster;
+  cluster.member_list.add_members()->add_clienturls("m1:1");
+  const MemberSync sync(*cluster.upstream, 1000);
+  for (const std::string& member : kMembers) cluster.rig.network.partition("client", member);
+  cluster.rig.sim.advance(1100);
+  cluster.upstream->set_endpoints({"m4:1"});
+  for (const std::string& member : kMembers) cluster.rig.network.heal("client", member);
+  cluster.rig.sim.advance(500);
+  EXPECT_EQ(cluster.upstream->endpoints(), std::vector<std::string>{"m4:1"});
+}
+
 TEST(MemberSync, KeepsWhatItHasWhenTheListIsEmpty) {
   Cluster cluster;
   MemberSync sync(*cluster.upstream, 1000);
