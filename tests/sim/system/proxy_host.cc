@@ -105,7 +105,7 @@ void ProxyHost::serve_dns(env::Executor& loop, dns::Responder& responder) {
 }
 
 void ProxyHost::send_dns_query() {
-  if (!running()) return;
+  if (!running() || process_->dns_loop == nullptr) return;  // it may still be starting
   process_->dns_loop->post([this, responder = process_->responder] {
     if (kernel_.scheduler().killed()) return;
     const auto answer = instances_in(responder->respond(srv_query(), dns::Transport::kTcp));
