@@ -120,13 +120,19 @@ void EndpointList::on_lookup(const std::string& name, Result<std::vector<std::st
   CHECK(!ips->empty());
   std::vector<Row>& rows = found->rows;
   const bool first = rows.front().ip.empty();
-  found->resolved_ms = now_ms;
+  const uint64_t vouched_until_ms = std::exchange(found->resolved_ms, now_ms) + kFreshLookupMs;
   // Nameservers rotate their answers, which must not change the addresses that are used.
   std::stable_partition(ips->begin(), ips->end(), [&](const std::string& ip) {
     return find_in(rows, ip, &Row::ip) != nullptr;
   });
   ips->resize(std::min(ips->size(), kMaxAddressesPerName));
-  for (Row& row : rows) row.listed = std::ranges::count(*ips, row.ip) > 0;
+  for (Row& row : rows) {
+    row.listed = std::ranges::count(*ips, row.ip) > 0;
+    // A reconnection follows DNS, even if it has been quicker than the lookup.
+    if (!row.listed && !row.ip.empty() && row.reported.dialed_ms > vouched_until_ms) {
+      row.reported.history.on_disconnected();
+    }
+  }
   for (const std::string& ip : *ips) {
     if (find_in(rows, ip, &Row::ip) == nullptr) rows.push_back({.ip = ip, .lost_ms = now_ms});
   }

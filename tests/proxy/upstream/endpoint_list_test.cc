@@ -93,6 +93,15 @@ TEST_F(OneName, AnOlderConnectionDoesNotBringBackTheFormerCluster) {
   EXPECT_EQ(list.choice().changes(), 1U);
 }
 
+TEST_F(OneName, KeepsAFormerAddressOnlyIfItsConnectionIsOlderThanTheLastLookup) {
+  resolve_to({"a", "b"});
+  report("a", server(1, 1, now_ms));
+  now_ms += 5000;
+  report("b", server(1, 2, now_ms));
+  resolve_to({"c"});
+  EXPECT_EQ(counted(), "a c ");
+}
+
 TEST_F(OneName, KeepsTheMembersBehindALoadBalancerApart) {
   resolve_to({"a"});
   report("a", server(1, 1, now_ms));
