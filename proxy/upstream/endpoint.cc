@@ -39,14 +39,15 @@ Endpoint::Endpoint(Upstream& upstream, EndpointId id)
 
 void Endpoint::read_list() {
   const EndpointList& list = upstream_.list_;
+  const EndpointList::Row* const row = list.find(id_);
+  const bool excluded = list.choice().excludes(history()) || (row != nullptr && row->ambiguity);
   // Without a current report, an endpoint does not become foreign.
-  const bool foreign = (history().current() || foreign_) && list.choice().excludes(history());
+  const bool foreign = (history().current() || foreign_) && excluded;
   if (std::exchange(foreign_, foreign) != foreign) {
     found_wrong_data_ = found_wrong_data_ || foreign;
     if (!foreign) probe_soon();  // its last probe had no token
     log_fault();
   }
-  const EndpointList::Row* const row = list.find(id_);
   if (row == nullptr) return;
   spare_ = row->spare;
   if (const Health* const health = row->health_of(identity_)) set_health(*health);
@@ -159,7 +160,16 @@ bool Endpoint::healthy() const {
   return health_.trouble.empty() && !ejected_ && !impaired() && !has_wrong_data();
 }
 
+std::string Endpoint::describe_ambiguity() const {
+  const EndpointList::Row* const row = upstream_.list_.find(id_);
+  if (row == nullptr || !row->ambiguity) return "";
+  return address() + " leads to several clusters, of which one has " +
+         row->reported.history.describe() +
+         "; remove the wrong backend from the load balancer, or list the members in --endpoints";
+}
+
 std::string Endpoint::fault() const {
+  if (std::string ambiguity = describe_ambiguity(); !ambiguity.empty()) return ambiguity;
   if (foreign_) {
     const HistoryChoice& choice = upstream_.list_.choice();
     return "its data is from another history: it has " + history().describe() +

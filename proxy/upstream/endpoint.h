@@ -96,6 +96,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // calls wait for the new connection.
   void redial_if_reachable();
   const ReportedHistory& history() const { return identity_.history; }
+  // Empty unless the address is ambiguous; see endpoint_list.h.
+  std::string describe_ambiguity() const;
 
   // --- The member.
   Rank rank() const {

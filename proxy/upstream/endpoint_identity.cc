@@ -53,8 +53,9 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
     found.certified = dialer_.certified();
     if (connection_.has_unverified() && !is_trusted(found)) return false;
   }
-  if (found.history.id() != history().id() ||
-      found.history.cluster_id() != history().cluster_id()) {
+  // An HTTP/2 load balancer has changed its backend. The former one must not count as connected.
+  if (!first && found.contradicts(identity_)) report_lost();
+  if (!found.has_cluster_of(identity_)) {
     // A server that refuses Status would never clear what its predecessor has reported.
     health_.learner = false;
     health_.corrupt = false;

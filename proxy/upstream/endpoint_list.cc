@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/history.h"
 
 namespace gatehouse::upstream {
 namespace {
@@ -50,11 +51,25 @@ void mark_spares(std::vector<Row>& rows) {
   }
 }
 
+// Counts the report of a connection. Returns true once enough of them agree.
+bool is_resolved_by(EndpointList::Ambiguity& ambiguity, const Identity& identity) {
+  if (identity.contradicts(ambiguity.latest)) {
+    ambiguity = {identity};
+  } else if (identity.dialed_ms > ambiguity.latest.dialed_ms) {
+    ambiguity = {identity, ambiguity.agreeing + 1};
+  }
+  return ambiguity.agreeing >= EndpointList::kAgreeingConnections;
+}
+
 }  // namespace
 
-bool Row::has_cluster_of(const Identity& identity) const {
-  return reported.history.id() == identity.history.id() &&
-         reported.history.cluster_id() == identity.history.cluster_id();
+bool Identity::has_cluster_of(const Identity& other) const {
+  return history.id() == other.history.id() && history.cluster_id() == other.history.cluster_id();
+}
+
+bool Identity::contradicts(const Identity& other) const {
+  return etcd::histories_differ(history.id(), other.history.id()) ||
+         etcd::histories_differ(history.cluster_id(), other.history.cluster_id());
 }
 
 const Health* Row::health_of(const Identity& identity) const {
@@ -143,8 +158,15 @@ void EndpointList::on_report(const EndpointId& id, const Identity& identity, uin
   Row* const row = find_row(id);
   if (row == nullptr) return;
   Identity& reported = row->reported;
+  if (row->ambiguity && !is_resolved_by(*row->ambiguity, identity)) return;
+  row->ambiguity.reset();
   if (!row->has_cluster_of(identity)) {
-    if (identity.dialed_ms <= reported.dialed_ms && reported.history.current()) return;
+    const bool connected = reported.history.current();
+    if (connected && identity.contradicts(reported) && !choice_.excludes(reported.history)) {
+      row->ambiguity = Ambiguity{identity};
+      return reported.history.on_disconnected();
+    }
+    if (connected && identity.dialed_ms <= reported.dialed_ms) return;
     row->members.clear();
   }
   reported.history.update(identity.history, now_ms);

@@ -8,11 +8,15 @@
 // An address that has left its name keeps serving and voting until it is disconnected, or until one
 // of the name's current addresses can take over. So a wrong DNS answer does not take the proxy away
 // from members that it is connected to.
+//
+// A load balancer's address may lead to two clusters at once. Nothing shows which of them is right,
+// so the address is *ambiguous*: it gets no requests until its new connections agree again.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +35,11 @@ struct EndpointId {
 
 // Which server one connection has reached.
 struct Identity {
+  // Both have reported the same history and the same cluster ID.
+  bool has_cluster_of(const Identity& other) const;
+  // They cannot be members of one cluster. A member without a history may belong to any.
+  bool contradicts(const Identity& other) const;
+
   ReportedHistory history;
   uint64_t member_id = 0;  // 0: unknown
   uint64_t dialed_ms = 0;  // or when the cluster behind the open connection changed
@@ -45,10 +54,19 @@ class EndpointList {
   static constexpr uint64_t kFreshLookupMs = 100;
   // Further addresses of a name are ignored.
   static constexpr size_t kMaxAddressesPerName = 32;
+  // An address is no longer ambiguous once this many new connections in a row reach one cluster.
+  static constexpr uint32_t kAgreeingConnections = 6;
+
+  struct Ambiguity {
+    Identity latest;
+    uint32_t agreeing = 1;
+  };
 
   struct Row {
     // Whether `identity` has the history and the cluster ID that were reported last.
-    bool has_cluster_of(const Identity& identity) const;
+    bool has_cluster_of(const Identity& identity) const {
+      return reported.has_cluster_of(identity);
+    }
     // Null if the connection's member has not been probed, or belongs to another cluster.
     const Health* health_of(const Identity& identity) const;
 
@@ -57,7 +75,8 @@ class EndpointList {
     bool spare = false;
     bool pending = true;   // it has neither answered a probe nor failed yet
     bool ejected = false;  // see outlier.h
-    Identity reported;     // by the newest connection of any loop
+    Identity reported;     // by any loop; it does not change while the address is ambiguous
+    std::optional<Ambiguity> ambiguity;
     uint64_t reported_ms = 0;
     uint64_t lost_ms = 0;  // when a connection was last lost
     // There are several if the address is a load balancer's.
@@ -95,7 +114,7 @@ class EndpointList {
   void request_lookup(const std::string& name, Lookup when);
   // After an error, the name keeps its addresses.
   void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);
-  // Ignored while a connection that is at least as new reaches another cluster at that address.
+  // If it contradicts an open connection that may be serving, the address becomes ambiguous.
   void on_report(const EndpointId& id, const Identity& identity, uint64_t now_ms);
   // A connection was lost, or could not be made. Loops that are still connected report again.
   void on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms);

@@ -69,7 +69,8 @@ void Endpoint::on_probe_timer() {
   if (foreign_ && redial_due) return redial();
   close_idle_bypass();
   if (must_probe_) return send_probe(/*waited_ms=*/0);
-  now >= probe_due_ms() ? send_probe(probe_slack_ms()) : arm_probe_timer();
+  if (now >= probe_due_ms()) return send_probe(probe_slack_ms());
+  arm_probe_timer();
 }
 
 void Endpoint::send_probe(uint64_t waited_ms) {
@@ -122,7 +123,11 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
     return std::nullopt;
   }
   probe_ended_ms_ = executor_.now_ms();
-  executed != rpc::Executed::kYes || is_unavailable ? drop_number() : on_response();
+  if (executed == rpc::Executed::kYes && !is_unavailable) {
+    on_response();
+  } else {
+    drop_number();
+  }
   // The token may be from before a restore; see Upstream::on_member_lost().
   if (timed_out && !probed_ && options_.account != nullptr) options_.account->set_token("");
   if (executed == rpc::Executed::kNo) return std::nullopt;

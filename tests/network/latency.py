@@ -1,4 +1,4 @@
-"""Times requests from the host on which it runs, and prints their medians in milliseconds as JSON.    latency.py ENDPOINT CASE..."""
+"""Times requests from the host on which it runs, and prints the milliseconds as JSON.    latency.py ENDPOINT CASE..."""
 
 import json
 import statistics
@@ -21,6 +21,11 @@ def time_ms(request: Callable[[], object]) -> float:
 def median_ms(request: Callable[[], object], count: int = 9) -> float:
     """The first requests only open the windows of TCP and HTTP/2."""
     return statistics.median([time_ms(request) for _ in range(4 + count)][4:])
+
+
+def fastest_ms(request: Callable[[], object]) -> float:
+    """A window that is too small adds round trips to every request. A busy machine delays only some."""
+    return min(time_ms(request) for _ in range(12))
 
 
 def get_behind_uploads(client: etcd_grpc.Client, endpoint: str, count: int) -> float:
@@ -46,6 +51,8 @@ def main() -> None:
         "serializable get": lambda: median_ms(lambda: client.range("small", serializable=True)),
         "large put": lambda: median_ms(lambda: client.put("large", LARGE, timeout_s=TIMEOUT_S), 5),
         "large get": lambda: median_ms(lambda: client.range("large", timeout_s=TIMEOUT_S), 5),
+        "fastest large put": lambda: fastest_ms(lambda: client.put("large", LARGE, timeout_s=TIMEOUT_S)),
+        "fastest large get": lambda: fastest_ms(lambda: client.range("large", timeout_s=TIMEOUT_S)),
         "get behind 30 uploads": lambda: get_behind_uploads(client, endpoint, 30),
         "get behind 8 uploads": lambda: get_behind_uploads(client, endpoint, 8),
         "get behind 1 upload": lambda: get_behind_uploads(client, endpoint, 1),

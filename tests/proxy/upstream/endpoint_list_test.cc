@@ -68,6 +68,7 @@ TEST_F(OneName, GivesADualStackStrangerOneVote) {
   report("a", server(1, 1, now_ms));
   report("b", server(1, 2, now_ms));
   list.on_lost({"name", "b"}, server(1, 2, now_ms), now_ms);
+  list.on_lost({"name", "a"}, server(1, 1, now_ms), now_ms);
   report("a", server(2, 1, now_ms + 1));
   report("::a", server(2, 1, now_ms + 1));
   EXPECT_EQ(list.choice().cluster_id(), 1U);
@@ -83,14 +84,32 @@ TEST_F(OneName, KeepsItsAddressesWhenALongAnswerRotates) {
   EXPECT_EQ(counted(), first);
 }
 
-TEST_F(OneName, AnOlderConnectionDoesNotBringBackTheFormerCluster) {
+TEST_F(OneName, AnAddressWithTwoClustersIsAmbiguousUntilNewConnectionsAgree) {
   resolve_to({"a"});
+  const auto ambiguous = [this] {
+    return list.find(EndpointId{"name", "a"})->ambiguity.has_value();
+  };
   report("a", server(1, 1, now_ms));
-  report("a", server(2, 1, now_ms + 1));
-  report("a", server(1, 1, now_ms));
-  report("a", server(1, 1, now_ms + 1));
+  for (uint64_t dial = 1; dial <= 30; ++dial) {
+    report("a", server(dial % 3 == 1 ? 2 : 1, 1, ++now_ms));
+    EXPECT_TRUE(ambiguous());
+  }
+  EXPECT_EQ(list.choice().changes(), 0U);
+  for (uint32_t dial = 0; dial < EndpointList::kAgreeingConnections; ++dial) {
+    EXPECT_TRUE(ambiguous());
+    report("a", server(2, 1, ++now_ms));
+    report("a", server(2, 1, now_ms));  // a second probe on that connection
+  }
+  EXPECT_FALSE(ambiguous());
   EXPECT_EQ(list.choice().cluster_id(), 2U);
-  EXPECT_EQ(list.choice().changes(), 1U);
+}
+
+TEST_F(OneName, EtcdAndGatehouseOfOneClusterMayShareAnAddress) {
+  resolve_to({"a"});
+  report("a", server(1, 1, ++now_ms, /*history=*/7));
+  report("a", server(1, 2, ++now_ms));
+  report("a", server(1, 1, ++now_ms, /*history=*/7));
+  EXPECT_FALSE(list.find(EndpointId{"name", "a"})->ambiguity);
 }
 
 TEST_F(OneName, KeepsAFormerAddressOnlyIfItsConnectionIsOlderThanTheLastLookup) {

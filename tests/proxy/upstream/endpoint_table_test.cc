@@ -185,7 +185,12 @@ TEST_F(Loops, ChangeToAnotherClusterTogether) {
   // As behind a load balancer, only a new connection reaches the other cluster.
   dns_.owners["m1"] = "x1:1";
   cluster_.connect(options_);
-  EXPECT_EQ(cluster_.put_once(), StatusCode::kOk);
+  EXPECT_EQ(cluster_.put_once(), StatusCode::kUnavailable);
+  EXPECT_EQ(loops_that_serve(), 0U);
+  Recorder write;
+  cluster_.unary(write, kWrite);
+  EXPECT_NE(write.result->status.message().find("leads to several clusters"), std::string::npos);
+  pass_intervals(EndpointList::kAgreeingConnections);
   EXPECT_EQ(loops_that_serve(), loops_.size());
   EXPECT_EQ(cluster_.puts["m1:1"], 0);
   EXPECT_EQ(stream.code(), StatusCode::kUnavailable);

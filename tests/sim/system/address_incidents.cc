@@ -196,6 +196,23 @@ void name_moves_to_another_cluster(Deployment& deployment) {
   deployment.wait(2500);
 }
 
+// A TCP load balancer gets a backend of another cluster, and the loops reconnect one by one.
+void wrong_backend_of_a_load_balancer(Deployment& deployment) {
+  World& world = deployment.world();
+  Sockets& sockets = world.kernel.sockets();
+  OtherCluster other(deployment);
+  deployment.wait(2500);
+  world.promised_from_ms = kNever;
+  const HostId address = world.members.front().host();
+  sockets.balance_address(address, {address, OtherCluster::kHost, address});
+  for (int resets = 0; resets < 8; ++resets) {
+    for (const ProxyHost& proxy : world.proxies)
+      sockets.reset_any_connection(proxy.host(), address);
+    deployment.wait(world.kernel.between(500, 2000));
+  }
+  other.observe_and_finish();
+}
+
 // Clients may pause no longer than with a list of endpoints and default flags.
 void frozen_member(Deployment& deployment) {
   World& world = deployment.world();
@@ -279,6 +296,9 @@ AddressIncident choose_address_incident(uint64_t number) {
       {"name moves to another cluster",
        name_moves_to_another_cluster,
        {.members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--threads=4"}},
+      {"wrong backend of a load balancer",
+       wrong_backend_of_a_load_balancer,
+       {.lease_ttl_s = 60, .members = 1, .sole_endpoint = "host-1", .proxy_flag = "--threads=4"}},
       {"frozen member behind a name, with rare probes",
        frozen_member,
        {.lease_ttl_s = 10,

@@ -167,7 +167,12 @@ class Sockets::Dial final : public net::Dial {
  private:
   static constexpr uint64_t kSynRetryMs = 1000;
 
-  HostId owner(HostId address) const {
+  HostId owner(HostId address) {
+    if (sockets_.backends_.contains(address)) {
+      std::vector<HostId>& backends = sockets_.backends_.at(address);
+      std::rotate(backends.begin(), backends.begin() + 1, backends.end());
+      return backends.front();
+    }
     return sockets_.owners_.contains(address) ? sockets_.owners_.at(address) : address;
   }
   bool refused() const {
@@ -247,6 +252,7 @@ void Sockets::heal() {
   partitions_.clear();
   refused_.clear();
   owners_.clear();
+  backends_.clear();
   for (Stream* stream : streams_) stream->schedule();
 }
 

@@ -71,6 +71,10 @@ class Sockets {
   void refuse(HostId from, HostId to) { refused_.emplace(from, to); }
   // Until heal(), new connections to the host's address reach `owner`, and lookups of its name fail.
   void reassign_address(HostId host, HostId owner) { owners_[host] = owner; }
+  // Until heal(), new connections to the host's address reach the backends in turn.
+  void balance_address(HostId host, std::vector<HostId> backends) {
+    backends_[host] = std::move(backends);
+  }
   void move_shared_name(std::vector<HostId> hosts) { shared_name_ = std::move(hosts); }
   void heal();
   // Whether `local` holds a connection to or from `remote`.
@@ -98,6 +102,7 @@ class Sockets {
   std::set<std::pair<HostId, HostId>> partitions_;
   std::set<std::pair<HostId, HostId>> refused_;
   std::map<HostId, HostId> owners_;
+  std::map<HostId, std::vector<HostId>> backends_;
   std::vector<HostId> shared_name_ = {1, 2, 3};
   std::vector<Stream*> streams_;
 };
