@@ -50,7 +50,6 @@ def main() -> None:
         "get": lambda: median_ms(lambda: client.range("small")),
         "serializable get": lambda: median_ms(lambda: client.range("small", serializable=True)),
         "large put": lambda: median_ms(lambda: client.put("large", LARGE, timeout_s=TIMEOUT_S), 5),
-        "large get": lambda: median_ms(lambda: client.range("large", timeout_s=TIMEOUT_S), 5),
         "fastest large put": lambda: fastest_ms(lambda: client.put("large", LARGE, timeout_s=TIMEOUT_S)),
         "fastest large get": lambda: fastest_ms(lambda: client.range("large", timeout_s=TIMEOUT_S)),
         "get behind 30 uploads": lambda: get_behind_uploads(client, endpoint, 30),
