@@ -168,7 +168,7 @@ PROXY = Status(
     State("Critical alert", CRITICAL, f"up{P} and {TARGET} {firing(P, 'critical')}"),
     *tls_faults(P),
     State("Member excluded", WARNING, f"gatehouse_proxy_upstream_healthy{P} == 0"),
-    State("Reports a lost host", WARNING, f"gatehouse_proxy_host_lost_instances{P} > 0"),
+    State("Reports a lost host", WARNING, f"gatehouse_proxy_host_lost_instances{P} >= 0"),
     State("Declaration rejected", WARNING, f"gatehouse_proxy_declarations_rejected{P} > 0"),
     State("Template out of date", WARNING, f"gatehouse_proxy_template_current{P} == 0"),
     State("Mirror not serving", WARNING, f"gatehouse_proxy_cache_serving{P} == 0"),

@@ -108,9 +108,9 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       v2_(options.v2
               ? std::make_unique<v2keys::Service>(loop, local_, tokens_, *options.v2, shared.cors)
               : nullptr),
-      router_(server_, with_passwords_, gateway_.get(), v2_.get(), shared.registry,
-              shared.admin_metrics, shared.logger, shared.pages, *this, loop, options_.access,
-              shared.cors) {
+      router_(server_, with_passwords_, shared.background, gateway_.get(), v2_.get(),
+              shared.registry, shared.admin_metrics, shared.logger, shared.pages, *this, loop,
+              options_.access, shared.cors) {
   if (spans_) server_.trace_with(spans_->tracer());
   if (options.v2 && index == 0) {
     v2_expiry_.emplace(loop, entropy_, internal_, internal_, options.v2->prefix);

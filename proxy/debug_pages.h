@@ -9,6 +9,7 @@ namespace gatehouse::proxy {
 
 inline constexpr char kConnectionsPage[] = "connections";
 inline constexpr char kDeclarationsPage[] = "declarations";
+inline constexpr char kKeptPage[] = "kept";
 inline constexpr char kMirrorsPage[] = "mirrors";
 inline constexpr char kQueuesPage[] = "queues";
 inline constexpr char kServicesPage[] = "services";
@@ -20,6 +21,8 @@ inline std::vector<debug::PageInfo> debug_pages() {
   return {
       {kConnectionsPage, "clients: streams, and bytes that they have not taken"},
       {kDeclarationsPage, "rejected declarations of services and templates"},
+      {kKeptPage, "instances with an expired lease that stay in DNS or templates",
+       /*has_keys=*/true},
       {kMirrorsPage,
        "key ranges held here: why, state, revision, keys, age, how much they are used",
        /*has_keys=*/true},

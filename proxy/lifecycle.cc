@@ -15,6 +15,9 @@ constexpr uint64_t kRestartGraceMs = 250;
 // After an upgrade's grace period, for the final status of the streams to reach their clients.
 constexpr uint64_t kFinalDrainMs = 1000;
 constexpr uint64_t kCatalogReloadMs = 500;
+// Units that need names start after the proxy, but a missing cluster must not block the boot.
+constexpr uint64_t kAwaitDnsMs = 10'000;
+constexpr uint64_t kAwaitDnsPollMs = 20;
 
 // The old and the new process compare these texts, so they must not change between releases.
 void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std::string>& lacking) {
@@ -65,11 +68,26 @@ void Lifecycle::serve() {
     parts_.inheritance.predecessor->report_serving();
     follow_catalog();
   } else {
-    notify("READY=1");
+    ready_by_ms_ = parts_.loop.now_ms() + kAwaitDnsMs;
+    await_dns();
   }
   const std::vector<loop::EventLoop*> loops = parts_.threads.loops();
   watchdog_.emplace(parts_.loop, std::vector<env::Executor*>(loops.begin(), loops.end()),
                     [this](const Status& status) { log_notify_failure(status); });
+}
+
+void Lifecycle::await_dns() {
+  if (state_ != State::kServing) return;
+  bool resolves = true;
+  parts_.threads.run_on(0, [&] {
+    if (dns::Server* const server = router(0).dns_server()) resolves = server->ready();
+  });
+  if (!resolves && parts_.loop.now_ms() < ready_by_ms_) return ready_timer_.arm(kAwaitDnsPollMs);
+  if (!resolves) {
+    LOG_WARN(parts_.process.logger,
+             "reporting readiness although DNS queries fail: the records have not been loaded");
+  }
+  notify("READY=1");
 }
 
 std::set<std::string> Lifecycle::lacking() {

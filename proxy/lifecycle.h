@@ -45,7 +45,8 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   // Opens the listeners with `listen`. In an upgrade, it blocks until the mirrors are loaded and
   // the old process has agreed. Then call serve(), or stop() after a failure, and run the loop.
   Status prepare(const std::function<Status()>& listen);
-  // Registers the host's services and reports that the proxy is ready.
+  // Registers the host's services. Reports that the proxy is ready once it resolves names, or
+  // after a few seconds if it cannot.
   void serve();
   void start_upgrade() { upgrader_.start(); }
   void stop();
@@ -60,6 +61,7 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   void on_replaced(pid_t successor) override;
   void on_successor_crashed() override { drain(0); }
 
+  void await_dns();
   void declare();
   void follow_catalog();
   void reload_catalog();
@@ -83,6 +85,8 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   size_t pending_steps_ = 0;
   uint64_t drain_after_grace_ms_ = 0;
   uint64_t overlap_until_ms_ = 0;
+  uint64_t ready_by_ms_ = 0;
+  env::Timer ready_timer_{parts_.loop, [this] { await_dns(); }};
   env::Timer grace_timer_{parts_.loop, [this] { drain(drain_after_grace_ms_); }};
   env::Timer catalog_timer_{parts_.loop, [this] { reload_catalog(); }};
   std::optional<env::Watchdog> watchdog_;

@@ -143,6 +143,7 @@ void Node::create_agent() {
   CHECK(threads_ && process_.catalog && routes_.back()->name.empty());
   loop::EventLoop& first = (*threads_)[0];
   agent::AgentOptions options = agent_options(options_);
+  options.kept = &routers_->first().kept_host();
   options.member_tls = routes_.back()->member_tls.get();
   agent_ = std::make_unique<agent::Agent>(first, routers_->first().members(routes_.size() - 1),
                                           std::move(options), process_.registry, *process_.catalog,

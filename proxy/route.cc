@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
 #include "common/web/answer.h"
@@ -11,7 +12,6 @@
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
-#include "etcd/services/handler.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/services/write.h"
@@ -184,7 +184,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
     return etcd::is_lasting_method(path) && path != client::kWatch.path;
   });
   waiting_calls_.watch_over(server_, waits_for_other_clients);
-  server_metrics_.prepare(server_.methods());
+  if (options.idle_method_metrics) server_metrics_.prepare(server_.methods());
   usage::add_proxy_service(server_, upstream_, shared.usage, shared.process.background,
                            options.key_namespace);
   recorder_.attach_to(server_, canonical::Purpose::kForward);
@@ -235,9 +235,21 @@ void Route::end_waiting_calls() {
   waiting_calls_timer_->arm(kWaitingCallGraceMs);
 }
 
+kept::Host& Route::kept_host() {
+  CHECK(options_.host_services.has_value());
+  if (!kept_) {
+    kept_.emplace(loop_, own_reads_, instances_dialer_,
+                  options_.key_namespace + options_.host_services->prefix, shared_.registry,
+                  shared_.logger);
+    sources_.push_back(shared_.process.pages.add(
+        kKeptPage, options_.name, loop_, [this](debug::Part& part) { kept_->describe(part); }));
+  }
+  return *kept_;
+}
+
 Result<net::Address> Route::listen_for_dns(const net::Address& address, dns::Zones zones) {
   dns_ = std::make_unique<dns::Server>(loop_, std::move(zones), shared_.mirrors, upstream_,
-                                       shared_.registry);
+                                       kept_host(), shared_.registry);
   return dns_->listen(address, shared_.process.sockets);
 }
 
@@ -245,17 +257,17 @@ std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& strea
   return server_.start(stream, loop_);
 }
 std::unique_ptr<http::StreamHandler> Route::start_cluster_services(http::ServerStream& stream) {
-  if (!options_.host_services) return etcd::start_cluster_services(stream, local());
-  return etcd::start_cluster_services(stream, local(), options_.host_services->prefix,
+  if (!options_.host_services) return etcd::start_cluster_services(stream, listing_source());
+  return etcd::start_cluster_services(stream, listing_source(), options_.host_services->prefix,
                                       options_.host_services->domain);
 }
 std::unique_ptr<http::StreamHandler> Route::start_cluster_hosts(http::ServerStream& stream) {
-  if (!options_.host_services) return etcd::start_cluster_hosts(stream, local());
-  return etcd::start_cluster_hosts(stream, local(), options_.host_services->prefix);
+  if (!options_.host_services) return etcd::start_cluster_hosts(stream, listing_source());
+  return etcd::start_cluster_hosts(stream, listing_source(), options_.host_services->prefix);
 }
 std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStream& stream) {
   if (!options_.host_services) return nullptr;
-  return dns::start_service_list(stream, local(), options_.host_services->prefix,
+  return dns::start_service_list(stream, listing_source(), options_.host_services->prefix,
                                  options_.host_services->domain);
 }
 std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
@@ -280,7 +292,8 @@ std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& st
       web::query_has(web::query_of(head), "prefix")) {
     return nullptr;
   }
-  return etcd::start_cluster_services(stream, as_proxy_, services.prefix, services.domain);
+  return etcd::start_cluster_services(stream, {as_proxy_, shared_.process.background},
+                                      services.prefix, services.domain);
 }
 
 net::TcpDialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

@@ -25,6 +25,7 @@
 #include "common/trace/tracer.h"
 #include "etcd/access/http_caller.h"
 #include "etcd/gateway/gateway.h"
+#include "etcd/services/handler.h"
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
@@ -66,6 +67,7 @@ struct RouteOptions {
   std::string key_namespace;             // "": none
   std::optional<v2keys::Options> v2;     // --enable-v2
   bool ends_v2_nodes = false;            // one loop of several does
+  bool idle_method_metrics = true;       // --metrics-idle-methods
   std::optional<agent::ApiOptions> host_services;  // of the route without a name
 };
 
@@ -84,7 +86,8 @@ struct Shared {
   metrics::Registry& registry;
   const upstream::Metrics upstream_metrics{registry};
   upstream::EndpointTable endpoints;
-  const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest"};
+  const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest",
+                                         options.idle_method_metrics};
   usage::RouteUsage usage;
   mirror::Mirrors mirrors;
   // Null where mirrors leave nothing on disk; else with a thread that may wait for it.
@@ -136,10 +139,13 @@ class Route {
 
   // Answers DNS from now on, until it is destroyed. Once, on one loop of several.
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones);
+  // On one loop of several, and only of the route without a name.
+  kept::Host& kept_host();
   dns::Server* dns_server() { return dns_.get(); }  // null on the other loops
 
  private:
   void show();
+  etcd::ListingSource listing_source() { return {local(), shared_.process.background}; }
   net::TcpDialer& dialer_for(const std::string& address, net::TcpDialer& over_tls);
   rpc::SubchannelOptions connection_for(const std::string& address) const;
 
@@ -184,6 +190,9 @@ class Route {
   upstream::PreferredDialer http_dialer_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
+  upstream::Target own_reads_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
+  net::TcpDialer instances_dialer_{loop_, {}};
+  std::optional<kept::Host> kept_;
   std::unique_ptr<dns::Server> dns_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };

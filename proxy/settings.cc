@@ -88,6 +88,7 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.tls_unless_stated = destination.tls_unless_stated;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.
   if (destination.member_tls.ca_file.empty()) route.tls_server_name = destination.discovery_srv;
+  route.idle_method_metrics = options.metrics_idle_methods;
   route.log_calls = options.log_calls;
   if (options.enable_v2) {
     route.v2.emplace(v2keys::Options{.prefix = options.v2_key_prefix, .one_member = false});
@@ -189,6 +190,7 @@ agent::AgentOptions agent_options(const Options& options) {
                        .installation = std::filesystem::weakly_canonical(
                            std::filesystem::absolute(options.data_dir, ignored), ignored),
                        .always_observe = !options.services_dir.empty() || options.dns_address,
+                       .tracks_lost_hosts = options.services_track_lost_hosts,
                        .group = options.services_group,
                        .metrics_address = metrics_address_of(options)},
           .host_address = options.services_address,

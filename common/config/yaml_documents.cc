@@ -3,9 +3,13 @@
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
+#include <charconv>
+#include <cstdint>
+#include <cstdio>
 #include <optional>
 #include <set>
 #include <sstream>
+#include <string_view>
 
 namespace gatehouse::config {
 
@@ -78,6 +82,43 @@ YamlEntries merge(const YAML::Node& map, int& merges) {
   return entries;
 }
 
+// The value of the escape \uXXXX at this position, or 0.
+uint32_t escape_at(std::string_view text, size_t at) {
+  constexpr size_t kDigits = 4;
+  if (text.size() < at + 2 + kDigits || text.substr(at, 2) != "\\u") return 0;
+  const char* const digits = text.data() + at + 2;
+  uint32_t value = 0;
+  return std::from_chars(digits, digits + kDigits, value, 16).ptr == digits + kDigits ? value : 0;
+}
+
+// JSON escapes a character above U+FFFF as a surrogate pair, which yaml-cpp rejects. Text that it
+// accepts is not changed, because outside double quotes a backslash is an ordinary character.
+std::string with_joined_surrogates(const std::string& text) {
+  constexpr size_t kEscapeBytes = 6;
+  std::string joined;
+  for (size_t at = 0; at < text.size(); ++at) {
+    const uint32_t high = text[at] == '\\' ? escape_at(text, at) : 0;
+    const uint32_t low = high >> 10 == 0xD800 >> 10 ? escape_at(text, at + kEscapeBytes) : 0;
+    if (low >> 10 == 0xDC00 >> 10) {
+      char escape[sizeof("\\U00000000")];
+      std::snprintf(escape, sizeof(escape), "\\U%08X",
+                    0x10000 + ((high & 0x3FF) << 10) + (low & 0x3FF));
+      joined += escape;
+      at += 2 * kEscapeBytes - 1;
+    } else {
+      joined += text[at];
+      if (text[at] == '\\' && at + 1 < text.size()) joined += text[++at];
+    }
+  }
+  if (joined.size() == text.size()) return text;
+  try {
+    YAML::Load(text);
+    return text;
+  } catch (const YAML::Exception&) {
+    return joined;
+  }
+}
+
 }  // namespace
 
 YamlEntries merged_entries(const YAML::Node& map) {
@@ -86,7 +127,8 @@ YamlEntries merged_entries(const YAML::Node& map) {
 }
 
 std::vector<YAML::Node> load_documents(const std::string& text) {
-  std::istringstream stream(text);
+  const std::string joined = with_joined_surrogates(text);
+  std::istringstream stream(joined);
   YAML::Parser parser(stream);
   Outline outline;
   for (int before = -1; parser.HandleNextDocument(outline); before = outline.start.pos) {
@@ -94,11 +136,11 @@ std::vector<YAML::Node> load_documents(const std::string& text) {
       throw YAML::ParserException(outline.start, "neither a key nor a value");
     }
   }
-  return YAML::LoadAll(text);
+  return YAML::LoadAll(joined);
 }
 
 int second_document_line(const std::string& text) {
-  std::istringstream stream(text);
+  std::istringstream stream(with_joined_surrogates(text));
   YAML::Parser parser(stream);
   Outline outline;
   if (!parser.HandleNextDocument(outline)) return 0;

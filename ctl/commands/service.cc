@@ -6,10 +6,12 @@
 #include <set>
 #include <thread>
 
+#include "common/base/ascii.h"
 #include "common/base/duration.h"
 #include "common/codec/json_writer.h"
 #include "ctl/cli/progress.h"
 #include "ctl/commands/families.h"
+#include "ctl/commands/service_guard.h"
 #include "ctl/commands/service_support.h"
 
 namespace gatehouse::ctl {
@@ -30,7 +32,7 @@ Exit service_entry(const Invocation& in, std::string& json) {
   };
   entry.begin_object().field("name", in.words.front());
   copy("", {"port", "instance", "address", "priority", "weight", "ttl", "text", "tags",
-            "remove-after"});
+            "remove-after", "keep-if-lost"});
   if (in.flags.given("meta")) {
     entry.key("meta").begin_object();
     for (const std::string& pair : in.flags.texts("meta")) {
@@ -104,7 +106,6 @@ Exit report_change(Invocation& in, const JsonValue& changed, const char* done) {
 // Without a name on the command line, the change is for the whole host.
 Exit send_change(Invocation& in, LocalProxy& proxy, const char* method, std::string_view part,
                  std::string_view reason, JsonValue& changed) {
-  CTL_RETURN_IF_FAILED(proxy.connect(in));
   std::string path = "/local/host" + std::string(part);
   if (!in.words.empty()) CTL_RETURN_IF_FAILED(service_path(in, proxy, part, path));
   add_parameter(path, "reason", reason);
@@ -114,6 +115,7 @@ Exit send_change(Invocation& in, LocalProxy& proxy, const char* method, std::str
 Exit change_service(Invocation& in, const char* method, std::string_view part, const char* done,
                     std::string_view reason = "") {
   LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
   JsonValue changed;
   CTL_RETURN_IF_FAILED(send_change(in, proxy, method, part, reason, changed));
   return report_change(in, changed, done);
@@ -157,7 +159,8 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
     JsonValue page;
     CTL_RETURN_IF_FAILED(proxy.list(page));
     Outstanding left;
-    bool listed = id.empty();  // a proxy lists no service until it knows the host's address
+    bool listed =
+        id.empty();  // a proxy of 0.4.0 lists no service until it knows the host's address
     for (const JsonValue& service : page["items"].elements()) {
       const std::string name = service_id(service);
       if (!id.empty() && name != id) continue;
@@ -202,22 +205,75 @@ Exit wait_for_leftovers(LocalProxy& proxy, const JsonValue& drain) {
   return {};
 }
 
+// The instances of this host that the command line names.
+Exit named_instances(const Invocation& in, LocalProxy& proxy, std::vector<JsonValue>& instances) {
+  JsonValue page;
+  CTL_RETURN_IF_FAILED(proxy.list(page));
+  const std::string instance = ascii::lower(in.flags.text("instance"));
+  for (const JsonValue& each : page["items"].elements()) {
+    if (in.words.empty() || (each["service"].text() == ascii::lower(in.words.front()) &&
+                             (instance.empty() || each["instance"].text() == instance))) {
+      instances.push_back(each);
+    }
+  }
+  return {};
+}
+
+void wait_for_caches(const std::vector<JsonValue>& instances) {
+  constexpr int64_t kDefaultTtlS = 5;
+  int64_t longest_s = 0;
+  for (const JsonValue& each : instances) {
+    longest_s = std::max(longest_s, each["ttl"].is_null() ? kDefaultTtlS : each["ttl"].integer());
+  }
+  const Waiting waiting("waiting for DNS caches to expire");
+  // One more second is for the deletion to reach the other hosts.
+  if (longest_s > 0) std::this_thread::sleep_for(std::chrono::seconds(longest_s + 1));
+}
+
+Exit drain(Invocation& in) {
+  const bool until_restart = in.flags.boolean("until-restart");
+  if (until_restart && !in.words.empty()) return bad_arguments("--until-restart requires --host");
+  const uint64_t min_healthy = in.flags.unsigned_integer("min-healthy");
+  LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
+  std::vector<JsonValue> instances;
+  if (min_healthy > 0 || in.flags.boolean("wait")) {
+    CTL_RETURN_IF_FAILED(named_instances(in, proxy, instances));
+  }
+  DrainGuard guard(proxy, min_healthy);
+  CTL_RETURN_IF_FAILED(guard.start(instances));
+  JsonValue changed;
+  CTL_RETURN_IF_FAILED(send_change(in, proxy, "PUT",
+                                   until_restart ? "/drain?until=restart" : "/drain",
+                                   in.flags.text("reason"), changed));
+  CTL_RETURN_IF_FAILED(
+      wait_for_cluster(in, proxy, in.words.empty() ? "" : service_id(changed), true));
+  CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));
+  if (const Exit refused = guard.check(); !refused.ok()) {
+    CTL_RETURN_IF_FAILED(send_change(in, proxy, "DELETE", "/drain", "", changed));
+    return refused;
+  }
+  if (in.flags.boolean("wait")) wait_for_caches(instances);
+  return report_change(in, changed, "drained");
+}
+
+Exit resume(Invocation& in) {
+  LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
+  JsonValue changed;
+  CTL_RETURN_IF_FAILED(send_change(in, proxy, "DELETE", "/drain", "", changed));
+  CTL_RETURN_IF_FAILED(
+      wait_for_cluster(in, proxy, in.words.empty() ? "" : service_id(changed), false));
+  return report_change(in, changed, "resumed");
+}
+
 Exit set_drained(Invocation& in, bool drained) {
   const bool whole_host = in.flags.boolean("host");
   if (in.words.size() != (whole_host ? 0U : 1U) || (whole_host && in.flags.given("instance"))) {
     return {kExitError, "name one service, or pass only --host for all services of this host",
             true};
   }
-  const bool until_restart = drained && in.flags.boolean("until-restart");
-  if (until_restart && !whole_host) return bad_arguments("--until-restart requires --host");
-  LocalProxy proxy;
-  JsonValue changed;
-  CTL_RETURN_IF_FAILED(send_change(in, proxy, drained ? "PUT" : "DELETE",
-                                   until_restart ? "/drain?until=restart" : "/drain",
-                                   drained ? in.flags.text("reason") : "", changed));
-  CTL_RETURN_IF_FAILED(wait_for_cluster(in, proxy, whole_host ? "" : service_id(changed), drained));
-  if (drained) CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));
-  return report_change(in, changed, drained ? "drained" : "resumed");
+  return drained ? drain(in) : resume(in);
 }
 
 std::vector<std::string> service_row(const JsonValue& service) {
@@ -228,7 +284,7 @@ std::vector<std::string> service_row(const JsonValue& service) {
   return {text("service"),
           text("instance"),
           text("address"),
-          holds("registered") ? "registered" : absent,
+          holds("registered") && !text("address").empty() ? "registered" : absent,
           text("state"),
           format_duration(lasted),
           go_quote(text("last_check"))};

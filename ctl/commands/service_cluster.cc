@@ -7,6 +7,7 @@
 #include "ctl/commands/families.h"
 #include "ctl/commands/service_support.h"
 #include "etcd/client/requests.h"
+#include "etcd/errors.h"
 #include "etcd/services/listing.h"
 #include "etcd/services/lost_record.h"
 
@@ -33,22 +34,9 @@ Exit service_filter_of(const Invocation& in, std::initializer_list<const char*> 
   return {};
 }
 
-Status read_service_keys(Client& client, const std::string& prefix, bool serializable,
-                         etcdserverpb::RangeResponse& response) {
-  etcdserverpb::RangeRequest request = rpc::prefix_request(prefix);
-  request.set_serializable(serializable);
-  return client.call(rpc::kRange, request, &response, Wait::kUntilSilent);
-}
-
-// By the KV API, so that the endpoints may be any etcd.
 Exit list_from_endpoints(Invocation& in, const etcd::ServiceFilter& filter, JsonValue& page) {
   etcd::ServiceListing listing(dns_prefix_of(in), filter);
-  while (const std::optional<std::string> prefix = listing.next_prefix()) {
-    etcdserverpb::RangeResponse response;
-    const Status read = read_service_keys(in.client(), *prefix, /*serializable=*/true, response);
-    for (const auto& pair : response.kvs()) listing.add(pair.key(), pair.value());
-    CTL_RETURN_IF_ERROR(listing.finish_prefix(read));
-  }
+  CTL_RETURN_IF_ERROR(read_listing(in.client(), listing));
   page = *JsonValue::parse_object(listing.json());
   return {};
 }
@@ -81,6 +69,23 @@ Exit store_remainder(Client& client, const etcd::ServiceKeys& keys, const mvccpb
   return {};
 }
 
+// Ends keep-if-lost for a forgotten instance. The marker expires by itself if this fails.
+void delete_marker(Client& client, const std::string& key, const std::string& address) {
+  etcdserverpb::RangeResponse marker;
+  if (!client.call(rpc::kRange, etcd::read_of(key, ""), &marker).ok() || marker.kvs().empty())
+    return;
+  const auto record = etcd::parse_live_record(marker.kvs(0).value());
+  if (!record || record->address != address) return;
+  etcdserverpb::TxnRequest request;
+  client::if_modified_at(request, key, marker.kvs(0).mod_revision());
+  client::then_delete(request, key);
+  etcdserverpb::TxnResponse deleted;
+  if (const Status status = client.call(rpc::kTxn, request, &deleted); !status.ok()) {
+    warn_escaped("other hosts may still keep " + address + ": cannot delete " + key + ": " +
+                 status.message());
+  }
+}
+
 // Adds the number of instances to `forgotten`. Changed records are cleared in `hosts`.
 Exit forget_host(Client& client, const etcd::ServiceKeys& keys, const etcd::ServiceFilter& filter,
                  etcdserverpb::RangeResponse& hosts, const std::string& name, size_t& forgotten) {
@@ -91,7 +96,7 @@ Exit forget_host(Client& client, const etcd::ServiceKeys& keys, const etcd::Serv
   for (mvccpb::KeyValue& stored : *hosts.mutable_kvs()) {
     const std::string id = etcd::host_id_of(stored.key());
     if (stored.key().starts_with(keys.alive())) alive.insert(id);  // these keys sort first
-    std::optional<etcd::HostRecord> host = etcd::parse_host_record(stored.value());
+    std::optional<etcd::HostRecord> host = etcd::parse_host_record(stored.key(), stored.value());
     if (!host || name.empty() ||
         (ascii::lower(host->host_name) != ascii::lower(name) && host->address != name)) {
       continue;
@@ -101,12 +106,17 @@ Exit forget_host(Client& client, const etcd::ServiceKeys& keys, const etcd::Serv
       continue;
     }
     why_none = "none of its lost instances matches --service";
+    const auto before = host->instances;
     const size_t erased = host->remove_instances([&](const auto& each) {
       return filter.matches(etcd::InstanceId::of_path(each.first).service, each.second);
     });
     if (filter.services.empty()) *host = {};
     if (erased == 0 && !host->empty()) continue;
     CTL_RETURN_IF_FAILED(store_remainder(client, keys, stored, *host));
+    for (const auto& [path, instance] : before) {
+      if (host->instances.contains(path)) continue;
+      delete_marker(client, keys.marker_key(keys.record_key(path)), instance.address);
+    }
     stored.clear_value();
     forgotten += erased;
     changed = true;
@@ -122,8 +132,14 @@ Exit forget_hosts(Invocation& in, Client& client) {
     return bad_arguments("--service is empty");
   const etcd::ServiceKeys keys(dns_prefix_of(in));
   etcdserverpb::RangeResponse hosts;
-  CTL_RETURN_IF_ERROR(read_service_keys(client, keys.hosts(), /*serializable=*/false, hosts)
-                          .with_context("cannot read " + keys.hosts()));
+  const Status read =
+      client.call(rpc::kRange, rpc::prefix_request(keys.hosts()), &hosts, Wait::kUntilSilent);
+  if (etcd::errors::kUserEmpty.matches(read)) {
+    return {kExitError, read.message() +
+                            "; run this as an administrator of the cluster, as in: cluster/ctl "
+                            "service forget HOST"};
+  }
+  CTL_RETURN_IF_ERROR(read.with_context("cannot read " + keys.hosts()));
   std::string report;
   size_t total = 0;
   Exit failure;

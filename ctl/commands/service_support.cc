@@ -6,6 +6,7 @@
 #include <chrono>
 #include <thread>
 
+#include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {
@@ -86,6 +87,18 @@ Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answ
     message += "; pass --user or, with the packaged proxy, run this as root";
   }
   return {kExitError, message};
+}
+
+Status read_listing(Client& client, etcd::ServiceListing& listing) {
+  for (etcd::Reads reads; !(reads = listing.next_reads()).empty();) {
+    etcd::Ranges responses(reads.size());
+    Status status;
+    for (size_t i = 0; i < reads.size() && status.ok(); ++i) {
+      status = client.call(rpc::kRange, reads[i], &responses[i], Wait::kUntilSilent);
+    }
+    GATEHOUSE_RETURN_IF_ERROR(listing.take(status, responses));
+  }
+  return Status();
 }
 
 void add_parameter(std::string& path, std::string_view name, std::string_view value) {

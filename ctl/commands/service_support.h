@@ -7,6 +7,7 @@
 
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
+#include "etcd/services/listing.h"
 #include "etcd/transcode/json_value.h"
 
 namespace gatehouse::ctl {
@@ -31,6 +32,9 @@ class LocalProxy {
   ClientOptions options_;
   bool warned_of_age_ = false;
 };
+
+// Makes the listing's reads by the KV API, so the endpoints may be any etcd.
+Status read_listing(Client& client, etcd::ServiceListing& listing);
 
 // Appends a query parameter, unless its value is empty.
 void add_parameter(std::string& path, std::string_view name, std::string_view value);

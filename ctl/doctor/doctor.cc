@@ -5,6 +5,7 @@
 #include "ctl/commands/diagnostics.h"
 #include "ctl/doctor/consistency.h"
 #include "ctl/doctor/diagnosis.h"
+#include "ctl/doctor/services.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -48,6 +49,7 @@ Exit run_doctor(Invocation& in) {
     findings = diagnose(survey, static_cast<double>(std::time(nullptr)));
     if (const SurveyedMember* const leader = leader_of(survey)) {
       check_alarms(leader->client ? *leader->client : *survey.entry, findings);
+      check_services(leader->client ? *leader->client : *survey.entry, findings);
     }
     if (!in.flags.boolean("skip-hashes")) check_hashes(survey, findings);
   }

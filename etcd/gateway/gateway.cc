@@ -78,8 +78,9 @@ Result<transcode::BytesAs> form_of(std::string_view query) {
   return invalid_argument("encoding=" + encoding + ": unknown; there are text and base64");
 }
 
-Metrics::Metrics(metrics::Registry& registry, const std::string& prefix)
-    : requests(registry.counter_family(
+Metrics::Metrics(metrics::Registry& registry, const std::string& prefix, bool the_idle_routes)
+    : idle_routes(the_idle_routes),
+      requests(registry.counter_family(
           prefix + "_requests_total", "REST requests, by path and HTTP status.", {"path", "code"})),
       duration(registry.histogram_family(
           prefix + "_request_duration_seconds",
@@ -93,14 +94,20 @@ RouteInfo::RouteInfo(const transcode::Route& the_route, rpc::CallTarget& the_tar
     : route(the_route),
       target(the_target),
       waits_for_others(gateway::waits_for_others(the_route)),
-      duration(metrics.duration.with({route.path})),
       in_flight(metrics.in_flight),
-      metrics_(metrics),
-      good_(metrics.requests.with({route.path, "200"})) {}
+      metrics_(metrics) {
+  if (metrics.idle_routes) series();
+}
+
+const RouteInfo::Series& RouteInfo::series() const {
+  if (!series_)
+    series_ = {metrics_.duration.with({route.path}), metrics_.requests.with({route.path, "200"})};
+  return *series_;
+}
 
 void RouteInfo::count(int status) const {
   if (status == 200) {
-    good_.add();
+    series().good.add();
   } else {
     metrics_.requests.with({route.path, std::to_string(status)}).add();
   }

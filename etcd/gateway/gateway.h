@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -33,8 +34,10 @@ namespace gatehouse::gateway {
 // API. One for all loops.
 class Metrics {
  public:
-  Metrics(metrics::Registry& registry, const std::string& prefix);
+  // Without `idle_routes`, a route has no series until its first request.
+  Metrics(metrics::Registry& registry, const std::string& prefix, bool idle_routes = true);
 
+  const bool idle_routes;
   metrics::Family<metrics::Counter> requests;    // {path, code}: of a route, HTTP status
   metrics::Family<metrics::Histogram> duration;  // {path}, seconds; unary calls
   metrics::UpDownCounter in_flight;
@@ -48,15 +51,21 @@ class RouteInfo {
   const transcode::Route& route;
   rpc::CallTarget& target;
   const bool waits_for_others;  // http::StreamHandler
-  const metrics::Histogram duration;
   const metrics::UpDownCounter in_flight;
 
   // Errors are looked up as they occur; they cost a lock that good answers do not.
   void count(int status) const;
+  const metrics::Histogram& duration() const { return series().duration; }
 
  private:
+  struct Series {
+    metrics::Histogram duration;
+    metrics::Counter good;
+  };
+  const Series& series() const;
+
   const Metrics& metrics_;
-  const metrics::Counter good_;
+  mutable std::optional<Series> series_;
 };
 
 struct Limits {

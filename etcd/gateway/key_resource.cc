@@ -249,7 +249,7 @@ class KeyResource final : public http::StreamHandler {
     answer.headers.add("content-security-policy", "default-src 'none'; sandbox");
     answer.headers.add("cross-origin-resource-policy", "same-origin");
     context_.info.count(answer.status);
-    context_.info.duration.observe(
+    context_.info.duration().observe(
         std::chrono::microseconds(context_.executor.now_us() - started_us_));
     if (request_ended_) return web::send(context_.stream, answer, context_.cors);
     refusal_ = web::answer_now(context_.stream, answer, context_.cors);

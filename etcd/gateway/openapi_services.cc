@@ -33,16 +33,21 @@ std::string service_list_schema(OpenApiSchemas& schemas) {
        {"services", OpenApiSchemas::array(schemas.object("HostService", instance))}});
   const std::string check =
       schemas.object("CheckResult", {{"name", text}, {"state", text}, {"reason", text}});
-  instance.insert({{"reason", string_field("Why it is not healthy.")},
-                   {"tags", OpenApiSchemas::array(text)},
-                   {"meta", OpenApiSchemas::map(text)},
-                   {"checks", OpenApiSchemas::array(check)},
-                   {"host_name", text},
-                   {"lost_at", lost_at}});
+  instance.insert(
+      {{"reason", string_field("Why it is not healthy.")},
+       {"tags", OpenApiSchemas::array(text)},
+       {"meta", OpenApiSchemas::map(text)},
+       {"checks", OpenApiSchemas::array(check)},
+       {"host_name", text},
+       {"since", string_field("When it began to fail or was drained, in RFC 3339 format.")},
+       {"lost_at", lost_at}});
   return schemas.object(
       "ServiceList",
       {{"instances", OpenApiSchemas::array(schemas.object("ServiceInstance", instance))},
        {"hosts", OpenApiSchemas::array(host)},
+       {"lost_hosts", OpenApiSchemas::array(string_field("Only with state=lost: a host's name."))},
+       {"unserved", OpenApiSchemas::array(string_field(
+                        "Only with state=lost: a service that has no healthy instance left."))},
        {"warning", string_field("Why the list is incomplete.")},
        {"unlisted", OpenApiSchemas::array(string_field("A state that could not be read."))}});
 }
@@ -87,6 +92,8 @@ std::string declaration_schema(OpenApiSchemas& schemas) {
        {"meta", OpenApiSchemas::map(string_field())},
        {"remove-after", string_field("Remove the service once it has been failing this long, such "
                                      "as 10m. Default: never.")},
+       {"keep-if-lost",
+        string_field("How long other hosts may use it after its lease has expired, such as 10m.")},
        {"check", string_field("One of tcp (the default), http, https, grpc and none. For a check "
                               "with options, set checks instead.")},
        {"checks", OpenApiSchemas::array(check_schema(schemas))}},

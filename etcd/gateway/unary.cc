@@ -213,7 +213,7 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
     free_body();
     context_.info.count(status);
     const uint64_t us = context_.executor.now_us() - started_us_;
-    context_.info.duration.observe(std::chrono::microseconds(us));
+    context_.info.duration().observe(std::chrono::microseconds(us));
   }
 
   const Context context_;

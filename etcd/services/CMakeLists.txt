@@ -1,7 +1,7 @@
 # DNS parses records for every query.
 gatehouse_library(etcd_live_record SOURCES live_record.cc DEPS common_base etcd_transcode)
 gatehouse_library(etcd_services COLD
-  SOURCES listing.cc lost_record.cc records.cc
+  SOURCES filter.cc listing.cc lost_record.cc records.cc
   DEPS common_base proto_etcd
   PRIVATE_DEPS common_codec etcd_client etcd_live_record etcd_transcode)
 gatehouse_library(etcd_services_http COLD

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
@@ -12,16 +11,24 @@
 namespace gatehouse::etcd {
 namespace {
 
-std::string canonical_name(std::string_view text) { return ascii::lower(trim(text, ".")); }
-
-bool contains(const auto& list, std::string_view element) {
-  return std::find(std::begin(list), std::end(list), element) != std::end(list);
-}
-
 std::string loss_reason(const HostRecord& host) {
   return "host " + host.host_name + " stopped renewing its lease; " +
          (host.lost_at.empty() ? "no proxy has recorded the time yet"
                                : "noticed at " + host.lost_at);
+}
+
+void write_names(codec::JsonWriter& json, std::string_view field,
+                 const std::set<std::string>& names) {
+  if (names.empty()) return;
+  json.key(field).begin_array();
+  for (const std::string& name : names) json.value(name);
+  json.end_array();
+}
+
+etcdserverpb::RangeRequest count_of(const std::string& prefix) {
+  etcdserverpb::RangeRequest request = read_of_prefix(prefix);
+  request.set_count_only(true);
+  return request;
 }
 
 void write_host(codec::JsonWriter& json, const ListedHost& host) {
@@ -42,57 +49,48 @@ void write_host(codec::JsonWriter& json, const ListedHost& host) {
 
 }  // namespace
 
-Status ServiceFilter::add(std::string_view name, std::string_view value) {
-  if (name != "service" && name != "tag" && name != "state") {
-    return invalid_argument("unknown parameter " + std::string(name) +
-                            "; filter by service, tag or state");
-  }
-  if (value.empty()) return Status();
-  if (name == "service") {
-    services.push_back(canonical_name(value));
-  } else if (name == "tag") {
-    tags.emplace_back(value);
-  } else {
-    while (!value.empty()) {
-      const std::string_view state = value.substr(0, value.find(','));
-      if (state != "all" && !contains(kServiceStates, state)) {
-        return invalid_argument(
-            "state must be healthy, failing, drained, lost, unregistered or all");
-      }
-      states.emplace_back(state);
-      value.remove_prefix(std::min(state.size() + 1, value.size()));
-    }
-  }
-  return Status();
-}
-
-bool ServiceFilter::names(std::string_view state) const {
-  return contains(states, state) || contains(states, "all");
-}
-
-bool ServiceFilter::matches(std::string_view service, const ServiceInstance& instance) const {
-  if (!states.empty() && !names(instance.state)) return false;
-  for (const std::string& tag : tags) {
-    if (!contains(instance.tags, tag)) return false;
-  }
-  if (services.empty()) return true;
-  const std::string name = canonical_name(service);
-  const std::string suffix = '.' + canonical_name(domain);
-  const size_t own_bytes = name.ends_with(suffix) ? name.size() - suffix.size() : 0;
-  return std::any_of(services.begin(), services.end(), [&](const std::string& wanted) {
-    return wanted.size() >= own_bytes && (name + '.').starts_with(wanted + '.');
-  });
-}
-
 ServiceListing::ServiceListing(std::string prefix, ServiceFilter filter)
     : keys_(std::move(prefix)),
       filter_(std::move(filter)),
-      step_(reads_hosts() ? Step::kHosts : Step::kRecords) {}
+      step_(reads_hosts() ? Step::kHosts : Step::kRecords) {
+  if (only_lost()) step_ = Step::kLostHosts;
+}
 
-std::optional<std::string> ServiceListing::next_prefix() const {
-  if (step_ == Step::kDone) return std::nullopt;
-  if (step_ == Step::kHosts) return keys_.hosts();
-  return step_ == Step::kRecords ? keys_.records() : keys_.statuses();
+Reads ServiceListing::next_reads() const {
+  switch (step_) {
+    case Step::kLostHosts:
+      return {count_of(keys_.alive()), count_of(keys_.known()), read_of_prefix(keys_.lost()),
+              read_of_prefix(keys_.groups())};
+    case Step::kLostInstances: {
+      Reads reads;
+      for (const std::string& path : lost_paths()) {
+        const std::string key = keys_.record_key(path);
+        reads.push_back(count_of(key.substr(0, key.rfind('/') + 1)));
+        for (const std::string& each : {key, keys_.statuses() + path, keys_.marker_key(key)}) {
+          reads.push_back(read_of(each, ""));
+        }
+      }
+      return reads;
+    }
+    case Step::kHosts:
+      return {read_of_prefix(keys_.hosts())};
+    case Step::kRecords:
+      return filter_.reads_below(keys_.records());
+    case Step::kStatuses:
+      return filter_.reads_below(keys_.statuses());
+    case Step::kDone:
+      break;
+  }
+  return {};
+}
+
+std::vector<std::string> ServiceListing::lost_paths() const {
+  std::vector<std::string> paths;
+  for (const auto& [id, host] : hosts_) {
+    if (alive_.contains(id)) continue;
+    for (const auto& [path, instance] : host.instances) paths.push_back(path);
+  }
+  return paths;
 }
 
 void ServiceListing::add(std::string_view key, std::string_view value) {
@@ -101,9 +99,13 @@ void ServiceListing::add(std::string_view key, std::string_view value) {
     key.remove_prefix(prefix.size());
     return true;
   };
-  if (strip(keys_.records())) {
+  if (std::string record = keys_.record_of_marker(key); !record.empty()) {
+    marked_.insert(std::move(record));
+  } else if (strip(keys_.records())) {
     if (const auto live = parse_live_record(value)) {
-      published_[InstanceId::of_record(key, live->owner)] = *live;
+      const InstanceId id = InstanceId::of_record(key, live->owner);
+      published_[id] = *live;
+      if (live->state == "healthy") served_.insert(id.service);
     }
   } else if (strip(keys_.statuses())) {
     if (auto status = parse_status_record(value)) {
@@ -112,47 +114,84 @@ void ServiceListing::add(std::string_view key, std::string_view value) {
     }
   } else if (strip(keys_.alive())) {
     alive_.emplace(key);
+  } else if (strip(keys_.groups())) {
+    group_services_[std::string(key)] = ' ' + std::string(trim(value, " \r\n")) + ' ';
   } else if (strip(keys_.known()) || strip(keys_.lost())) {
-    if (auto host = parse_host_record(value)) hosts_.emplace(key, *std::move(host));
+    // Otherwise the key of one group could end in the ID of another.
+    if (key.find('/') != std::string_view::npos) return;
+    if (auto host = parse_host_record(key, value)) hosts_.emplace(key, *std::move(host));
   }
 }
 
-Status ServiceListing::finish_prefix(const Status& read) {
+Status ServiceListing::take(const Status& read, const Ranges& responses) {
   CHECK(step_ != Step::kDone);
-  if (step_ == Step::kRecords) {
-    step_ = Step::kStatuses;
-    return read;
-  }
-  const bool hosts = step_ == Step::kHosts;
-  if (hosts) {
-    for (auto& [id, host] : hosts_) {
-      if (!alive_.contains(id)) host.drop_drained();
+  if (read.ok()) {
+    for (const etcdserverpb::RangeResponse& range : responses) {
+      for (const mvccpb::KeyValue& pair : range.kvs()) add(pair.key(), pair.value());
     }
   }
-  if (hosts_only_) {
-    step_ = Step::kDone;
+  if (step_ == Step::kLostHosts) {
+    // Otherwise a host has just been lost, and no proxy has moved its record yet.
+    const bool complete = read.ok() && responses.at(0).count() == responses.at(1).count();
+    const bool denied = read.code() == StatusCode::kPermissionDenied;
+    if (!read.ok() && !denied) note_unlisted(read, /*hosts=*/true);
+    step_ = complete ? after_hosts() : read.ok() || denied ? Step::kHosts : Step::kRecords;
+  } else if (step_ == Step::kLostInstances) {
+    const std::vector<std::string> paths = lost_paths();
+    for (size_t i = 0; read.ok() && i < paths.size(); ++i) {
+      const bool has_records = responses.at(i * responses.size() / paths.size()).count() > 0;
+      if (has_records) served_.insert(InstanceId::of_path(paths[i]).service);
+    }
+    step_ = read.ok() ? Step::kDone : Step::kRecords;
+  } else if (step_ == Step::kHosts) {
+    step_ = read.ok() ? after_hosts() : Step::kRecords;
+    if (hosts_only_) step_ = Step::kDone;
+    if (hosts_only_) return read;
+    if (!read.ok()) note_unlisted(read, /*hosts=*/true);
+  } else if (step_ == Step::kRecords) {
+    step_ = Step::kStatuses;
     return read;
+  } else {
+    if (!read.ok()) note_unlisted(read, /*hosts=*/false);
+    step_ = Step::kDone;
   }
-  if (!read.ok()) {
-    const std::string earlier = incomplete_.ok() ? "" : incomplete_.message() + "; ";
-    incomplete_ =
-        read.with_context(earlier + (hosts ? "lost" : "failing and drained") +
-                          " instances are not listed: cannot read the prefix " + *next_prefix());
-    unlisted_.insert({"unregistered", hosts ? "lost" : "failing"});
-    if (!hosts) unlisted_.insert("drained");
-  }
-  // Every open web page polls for lost instances, and usually there are none.
-  const bool none_lost = std::all_of(hosts_.begin(), hosts_.end(),
-                                     [&](const auto& host) { return alive_.contains(host.first); });
-  const bool answered =
-      read.ok() && none_lost && filter_.states == std::vector<std::string>{"lost"};
-  step_ = hosts && !answered ? Step::kRecords : Step::kDone;
   return Status();
+}
+
+ServiceListing::Step ServiceListing::after_hosts() {
+  for (auto& [id, host] : hosts_) {
+    if (!alive_.contains(id)) host.drop_drained();
+  }
+  if (!only_lost()) return Step::kRecords;
+  const size_t lost = lost_paths().size();
+  if (lost == 0) return Step::kDone;
+  return lost <= kMaxSeparateInstances ? Step::kLostInstances : Step::kRecords;
+}
+
+void ServiceListing::note_unlisted(const Status& read, bool hosts) {
+  const std::string earlier = incomplete_.ok() ? "" : incomplete_.message() + "; ";
+  incomplete_ = read.with_context(earlier + (hosts ? "lost" : "failing and drained") +
+                                  " instances are not listed: cannot read the prefix " +
+                                  (hosts ? keys_.hosts() : keys_.statuses()));
+  unlisted_.insert({"unregistered", hosts ? "lost" : "failing"});
+  if (!hosts) unlisted_.insert("drained");
+}
+
+bool ServiceListing::may_declare(const HostRecord& host, const std::string& path) const {
+  const auto allowed = group_services_.find(host.group);
+  if (allowed == group_services_.end()) return true;
+  // A group has single labels, each with the names below it.
+  const std::string name = InstanceId::of_path(path).service;
+  const std::string suffix = '.' + std::string(trim(filter_.domain, "."));
+  if (!name.ends_with(suffix)) return false;
+  const std::string own = name.substr(0, name.size() - suffix.size());
+  return allowed->second.find(' ' + own.substr(own.rfind('.') + 1) + ' ') != std::string::npos;
 }
 
 void ServiceListing::merge(const HostRecord& host, bool alive,
                            std::map<InstanceId, ServiceInstance>& all) const {
   for (const auto& [path, declared] : host.instances) {
+    if (declared.state == "refused" || !may_declare(host, path)) continue;
     InstanceId id = InstanceId::of_path(path);
     // A clone gets a name of its own only when it is first healthy.
     if (alive && all.contains(id) && all.at(id).address != declared.address) {
@@ -169,6 +208,9 @@ void ServiceListing::merge(const HostRecord& host, bool alive,
     } else if (missing) {
       instance.state = "lost";
       instance.reason = loss_reason(host);
+      if (marked_.contains(keys_.record_key(path))) {
+        instance.reason += "; kept by the hosts that can connect to its port";
+      }
       instance.lost_at = host.lost_at;
     }
     for (ServiceCheck& check : instance.checks) {
@@ -190,6 +232,25 @@ std::map<InstanceId, ServiceInstance> ServiceListing::instances() const {
            !filter_.matches(each.first.service, each.second);
   });
   return all;
+}
+
+std::set<std::string> ServiceListing::lost_hosts() const {
+  std::set<std::string> names;
+  for (const auto& [id, host] : hosts_) {
+    if (!alive_.contains(id) && !host.group.empty()) names.insert(host.host_name);
+  }
+  for (const auto& [id, instance] : instances()) {
+    if (instance.state == "lost") names.insert(instance.host_name);
+  }
+  return names;
+}
+
+std::set<std::string> ServiceListing::unserved() const {
+  std::set<std::string> services;
+  for (const auto& [id, instance] : instances()) {
+    if (instance.state == "lost" && !served_.contains(id.service)) services.insert(id.service);
+  }
+  return services;
 }
 
 std::string ServiceListing::state_of(const std::string& path,
@@ -231,15 +292,17 @@ std::string ServiceListing::json() const {
     json.end_object();
   }
   json.end_array();
-  if (contains(filter_.states, "all") && !unlisted_.contains("lost")) {
+  if (only_lost() && filter_.services.empty() && filter_.tags.empty()) {
+    write_names(json, "lost_hosts", lost_hosts());
+    write_names(json, "unserved", unserved());
+  }
+  if (std::ranges::count(filter_.states, "all") > 0 && !unlisted_.contains("lost")) {
     json.key("hosts").begin_array();
     for (const ListedHost& host : hosts()) write_host(json, host);
     json.end_array();
   }
   if (!incomplete_.ok()) {
-    json.field("warning", incomplete_.message()).key("unlisted").begin_array();
-    for (const std::string& state : unlisted_) json.value(state);
-    json.end_array();
+    write_names(json.field("warning", incomplete_.message()), "unlisted", unlisted_);
   }
   return json.end_object().take();
 }

@@ -1,8 +1,7 @@
 // ServiceListing: the service instances of a cluster, assembled from their records (records.h).
 //
-//   while (const auto prefix = listing.next_prefix()) {
-//     for (each key below *prefix) listing.add(key, value);
-//     RETURN_IF_ERROR(listing.finish_prefix(the status of that read));
+//   for (Reads reads; !(reads = listing.next_reads()).empty();) {
+//     RETURN_IF_ERROR(listing.take(the first error of those reads, their responses));
 //   }
 //
 // No I/O. Thread: any.
@@ -16,25 +15,12 @@
 #include <vector>
 
 #include "common/base/status.h"
+#include "etcd/services/filter.h"
 #include "etcd/services/records.h"
 
 namespace gatehouse::etcd {
 
-struct ServiceFilter {
-  std::string domain = "cluster.local";
-  std::vector<std::string> services;  // any of them; none: all
-  std::vector<std::string> tags;      // all of them
-  std::vector<std::string> states;    // any of them, or "all"; none: those that have a record
-
-  // Adds a "service", "tag" or "state" condition. An empty value is ignored, and states may be
-  // comma-separated.
-  Status add(std::string_view name, std::string_view value);
-  // `service` is a full name. "web" selects web.DOMAIN but not web.eu.DOMAIN. In other zones, whose
-  // depth is unknown, it selects every name that begins with it.
-  bool matches(std::string_view service, const ServiceInstance& instance) const;
-  // Whether `state` was asked for, by name or as "all".
-  bool names(std::string_view state) const;
-};
+using Ranges = std::vector<etcdserverpb::RangeResponse>;
 
 struct ListedHost {
   HostRecord record;  // its instances have their current states
@@ -46,12 +32,13 @@ class ServiceListing {
   // `prefix` is that of the DNS records.
   ServiceListing(std::string prefix, ServiceFilter filter);
 
-  // The key prefix to read next, or nothing once the listing is complete.
-  std::optional<std::string> next_prefix() const;
+  // The reads of the next step, which may run in parallel. None once the listing is complete.
+  Reads next_reads() const;
+  // Takes their responses, in the same order, or the error of one. Fails only if the live records
+  // could not be read. Other failures leave it incomplete().
+  Status take(const Status& read, const Ranges& responses);
   // Takes keys in any order, and ignores those that describe nothing.
   void add(std::string_view key, std::string_view value);
-  // Fails only if the live records could not be read. Other failures leave it incomplete().
-  Status finish_prefix(const Status& read);
   const Status& incomplete() const { return incomplete_; }
 
   // The instances that match the filter. A live record wins over a status record, which a previous
@@ -59,18 +46,32 @@ class ServiceListing {
   std::map<InstanceId, ServiceInstance> instances() const;
   // By name and address. Empty unless the filter asks for lost instances.
   std::vector<ListedHost> hosts() const;
+  // The names of the hosts that have a lost instance, or are lost and in a group.
+  std::set<std::string> lost_hosts() const;
+  // The services that have a lost instance and no healthy one.
+  std::set<std::string> unserved() const;
   // Before the first read: only the hosts' records are wanted.
   void skip_instances() { hosts_only_ = true; }
   // {"instances":[{"service","instance","address","state","reason","tags",…},…],
   //  "hosts":[{"name","address","group","release","state","services",…},…] with the state "all",
+  //  "lost_hosts":[…],"unserved":[…] with only the state "lost", if there are any,
   //  "warning":"…","unlisted":[the states that could not be read]}
   std::string json() const;
 
  private:
-  enum class Step : uint8_t { kHosts, kRecords, kStatuses, kDone };
+  // Every open web page polls for lost instances. The first two steps find a few of them without
+  // reading the whole fleet.
+  enum class Step : uint8_t { kLostHosts, kLostInstances, kHosts, kRecords, kStatuses, kDone };
+  static constexpr size_t kMaxSeparateInstances = 16;
 
   // Released clients expect neither the states that host records add nor their permission.
   bool reads_hosts() const { return filter_.names("lost") || filter_.names("unregistered"); }
+  bool only_lost() const { return filter_.states == std::vector<std::string>{"lost"}; }
+  std::vector<std::string> lost_paths() const;
+  Step after_hosts();
+  void note_unlisted(const Status& read, bool hosts);
+  // False if the host's group may not register the instance's service.
+  bool may_declare(const HostRecord& host, const std::string& path) const;
   std::string state_of(const std::string& path, const ServiceInstance& declared) const;
   void merge(const HostRecord& host, bool alive, std::map<InstanceId, ServiceInstance>& all) const;
 
@@ -81,6 +82,9 @@ class ServiceListing {
   std::map<InstanceId, ServiceInstance> published_;
   std::map<std::string, HostRecord> hosts_;  // by ID
   std::set<std::string> alive_;              // IDs
+  std::map<std::string, std::string> group_services_;  // " web api ", by group
+  std::set<std::string> marked_;                       // keys of live records that have a marker
+  std::set<std::string> served_;                       // services that have a live record
   std::set<std::string> unlisted_;
   Status incomplete_;
 };

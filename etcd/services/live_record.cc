@@ -21,6 +21,11 @@ bool fits_dns(std::string_view host) {
   return host.size() <= 253;
 }
 
+// As load balancers write one. Other slashes occur in names (RFC 2317).
+bool is_socket_path(std::string_view host) {
+  return host.starts_with('/') || host.starts_with("unix:") || host.find('@') != host.npos;
+}
+
 bool is_label(const JsonValue& value, Numbers numbers) {
   return value.is_string() || (numbers == Numbers::kAsText && value.is_number());
 }
@@ -29,7 +34,7 @@ Status read_record_field(std::string_view name, const JsonValue& value, LiveReco
                          Numbers numbers) {
   const auto text = [&](std::string& to) {
     to = value.text();
-    return value.is_string() ? Status() : invalid_argument(std::string(name) + " is no text");
+    return value.is_string() ? Status() : invalid_argument(std::string(name) + " must be a string");
   };
   const auto number = [&]<typename T>(uint64_t max, T& to) {
     const auto parsed = ascii::parse_integer<uint64_t>(value.text());
@@ -62,6 +67,10 @@ Status read_record_field(std::string_view name, const JsonValue& value, LiveReco
   }
   if (name == "meta") record.meta = read_meta(value, numbers);
   if (name == "owner") record.owner = value.text();
+  if (name == "keep") {
+    record.keep_s =
+        static_cast<uint32_t>(std::clamp<int64_t>(value.integer(), 0, LiveRecord::kMaxKeepS));
+  }
   return Status();
 }
 
@@ -76,6 +85,10 @@ std::map<std::string, std::string> read_meta(const JsonValue& object, Numbers nu
 }
 
 Status read_live_record(std::string_view value, LiveRecord& record, Numbers numbers) {
+  if (value.size() > LiveRecord::kMaxBytes) {
+    return invalid_argument("the record is larger than " +
+                            std::to_string(LiveRecord::kMaxBytes / 1024) + " KiB");
+  }
   Status invalid;
   Status parsed = JsonValue::visit_object(
       utf8_of_saved_text(value), [&](std::string_view name, const JsonValue& field) {
@@ -83,11 +96,15 @@ Status read_live_record(std::string_view value, LiveRecord& record, Numbers numb
         const Status status = read_record_field(ascii::lower(name), field, record, numbers);
         if (invalid.ok() && !status.ok()) invalid = status;
       });
+  if (record.tags.size() > LiveRecord::kMaxTags) {
+    parsed = invalid_argument("the record has more than " + std::to_string(LiveRecord::kMaxTags) +
+                              " tags");
+  }
   if (!parsed.ok()) {
     record = {};
     return parsed;
   }
-  if (fits_dns(record.host)) return invalid;
+  if (fits_dns(record.host) && !is_socket_path(record.host)) return invalid;
   return invalid_argument("host is neither an IP address nor a name");
 }
 

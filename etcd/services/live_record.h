@@ -2,12 +2,13 @@
 // etcd plugin:
 //
 //   {"host":"10.0.0.1","port":8080,"priority":10,"weight":100,"text":"…","ttl":60,"group":"blue",
-//    "mail":false,"targetstrip":0,"tags":["eu"],"meta":{"version":"2.1"}}
+//    "mail":false,"targetstrip":0,"tags":["eu"],"meta":{"version":"2.1"},"keep":600}
 //
 // Any field may be missing or null. As in Go, names are case-insensitive, unknown fields are
 // ignored, and zero means the default. A number may be quoted, as in CoreDNS's examples. Pure.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -20,6 +21,11 @@
 namespace gatehouse::etcd {
 
 struct LiveRecord {
+  // Any host can write a record that all others parse, so a larger one is invalid.
+  static constexpr size_t kMaxBytes = size_t{256} * 1024;
+  static constexpr size_t kMaxTags = 8192;
+  static constexpr uint32_t kMaxKeepS = 24 * 3600;
+
   std::string host;  // an IP address, a name, or empty
   uint16_t port = 0;
   uint16_t priority = 10;
@@ -31,14 +37,16 @@ struct LiveRecord {
   uint32_t target_strip = 0;  // labels to remove from the name that an address gets from its key
   std::vector<std::string> tags;
   std::map<std::string, std::string> meta;
-  std::string owner;  // see records.h
+  std::string owner;    // see records.h
+  uint32_t keep_s = 0;  // see proxy/kept/kept_instances.h
 };
 
 // Listings show numbers among tags and metadata. DNS and templates use only strings.
 enum class Numbers : uint8_t { kSkip, kAsText };
 
 // `value` may be as an editor saves a file (saved_text.h). If a field is invalid, the error names
-// it and `record` has the other fields. If the value is not a JSON object, `record` has none.
+// it and `record` has the other fields. If the value is not a JSON object or exceeds a limit,
+// `record` has none.
 Status read_live_record(std::string_view value, LiveRecord& record,
                         Numbers numbers = Numbers::kSkip);
 

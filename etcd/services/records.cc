@@ -1,5 +1,7 @@
 #include "etcd/services/records.h"
 
+#include <chrono>
+#include <ctime>
 #include <utility>
 
 #include "common/base/saved_text.h"
@@ -11,6 +13,8 @@ namespace gatehouse::etcd {
 namespace {
 
 using transcode::JsonValue;
+
+constexpr std::string_view kMarkerSuffix = "#keep";
 
 std::string join_host_port(const std::string& host, uint16_t port) {
   if (port == 0) return host;
@@ -29,7 +33,8 @@ ServiceInstance read_instance(const JsonValue& object) {
                            .state = object["state"].text(),
                            .reason = object["reason"].text(),
                            .tags = object["tags"].texts(),
-                           .meta = read_meta(object["meta"], Numbers::kAsText)};
+                           .meta = read_meta(object["meta"], Numbers::kAsText),
+                           .since = object["since"].text()};
   for (const JsonValue& check : object["checks"].elements()) {
     instance.checks.push_back(
         {check["name"].text(), check["state"].text(), check["reason"].text()});
@@ -73,6 +78,7 @@ void write_collections(codec::JsonWriter& json, const ServiceInstance& instance)
 
 void HostRecord::drop_drained() {
   remove_instances([](const auto& each) { return each.second.state == "drained"; });
+  std::erase_if(instances, [](const auto& each) { return each.second.state == "refused"; });
   if (drained) group.clear();
 }
 
@@ -86,6 +92,20 @@ std::string ServiceKeys::path(const std::string& record_key, const std::string& 
 
 std::string ServiceKeys::record_key(const std::string& path) const {
   return records() + path.substr(0, path.find('@'));
+}
+
+std::string ServiceKeys::status_of(std::string_view record_key) const {
+  return statuses().append(record_key.substr(prefix_.size() + 1));
+}
+
+std::string ServiceKeys::marker_key(std::string_view record_key) const {
+  return status_of(record_key).append(kMarkerSuffix);
+}
+
+std::string ServiceKeys::record_of_marker(std::string_view key) const {
+  if (!key.ends_with(kMarkerSuffix) || !key.starts_with(statuses())) return "";
+  key.remove_suffix(kMarkerSuffix.size());
+  return records().append(key.substr(statuses().size()));
 }
 
 InstanceId InstanceId::of_record(std::string_view key, std::string owner) {
@@ -118,17 +138,20 @@ std::optional<ServiceInstance> parse_live_record(std::string_view value) {
 }
 
 std::optional<ServiceInstance> parse_status_record(std::string_view value) {
+  if (value.size() > 2 * LiveRecord::kMaxBytes) return std::nullopt;  // it also has the checks
   ServiceInstance status = read_instance(record_object(value));
   if (status.state.empty() || status.state == "healthy") return std::nullopt;
   return status;
 }
 
-std::optional<HostRecord> parse_host_record(std::string_view value) {
+std::optional<HostRecord> parse_host_record(std::string_view key, std::string_view value) {
+  const std::string_view id = key.substr(key.rfind('/') + 1);
+  const size_t colon = id.find(':');
   const JsonValue object = record_object(value);
   HostRecord host{.host_name = object["host_name"].text(),
                   .retention_s = object["retention"].integer(),
                   .lost_at = object["lost_at"].text(),
-                  .group = object["group"].text(),
+                  .group = std::string(id.substr(0, colon == id.npos ? 0 : colon)),
                   .address = object["address"].text(),
                   .release = object["release"].text(),
                   .metrics_url = object["metrics_url"].text(),
@@ -139,6 +162,13 @@ std::optional<HostRecord> parse_host_record(std::string_view value) {
     host.instances[std::string(path)] = read_instance(instance);
   });
   return host;
+}
+
+std::string utc_now() {
+  const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  std::tm fields{};
+  char text[sizeof("2006-01-02T15:04:05Z")];
+  return {text, std::strftime(text, sizeof(text), "%FT%TZ", gmtime_r(&now, &fields))};
 }
 
 std::string service_status_value(const ServiceInstance& instance) {
@@ -171,6 +201,7 @@ void write_instance_fields(codec::JsonWriter& json, const ServiceInstance& insta
   write_collections(json.field("reason", instance.reason), instance);
   write_if_set(json, "host_name", instance.host_name);
   write_if_set(json, "lost_at", instance.lost_at);
+  write_if_set(json, "since", instance.since);
 }
 
 }  // namespace gatehouse::etcd

@@ -2,6 +2,9 @@
 //
 //   /skydns/local/cluster/db/a          a healthy instance (live_record.h)
 //   /skydns-status/local/cluster/db/b   a failing or drained one: {"state":…,"address":…,…}
+//   /skydns-status/local/cluster/db/a#keep   a copy of the first, on a longer lease. It outlives
+//                                       the first only if that has expired (proxy/kept)
+//   /skydns-hosts/groups/GROUP          the services that a group may register: "web api"
 //   /skydns-hosts/alive/ID              a checksum of the next, on the host's lease
 //   /skydns-hosts/known/ID              {"host_name":…,"instances":{PATH:{…}}}, without a lease
 //   /skydns-hosts/lost/ID               the same with "lost_at", on a lease for the retention
@@ -10,8 +13,8 @@
 // "known" to "lost". ID is the host's name, "@" and a suffix that is unique to one proxy. On a host
 // with --services-group it begins with the group and ":", so that a role can cover one group.
 //
-// Only the first kind is below the DNS prefix or has "host" or "Addr", so no DNS server, gRPC
-// resolver or older proxy takes the others for live instances.
+// Only the first kind is below the DNS prefix, so no DNS server, gRPC resolver or older proxy takes
+// the others for live instances.
 //
 // PATH is the key of a status record without its prefix. If the instance name is a shortened host
 // name, it ends in "@" and the full name, which a live record has in its "owner" field.
@@ -48,6 +51,7 @@ struct ServiceInstance {
   std::string host_name;  // of the proxy's host; empty if it has no host record
   std::string lost_at;    // as HostRecord::lost_at
   std::string owner;      // of a live record
+  std::string since;      // RFC 3339, by its host's clock: when it began to fail or was drained
 };
 
 inline constexpr std::string_view kServiceStates[] = {"healthy", "failing", "drained", "lost",
@@ -59,7 +63,7 @@ struct HostRecord {
   std::string host_name;
   int64_t retention_s = kDefaultRetentionS;
   std::string lost_at;  // RFC 3339: when a proxy noticed the loss; empty until then
-  std::map<std::string, ServiceInstance> instances;  // by path; the only state is "drained"
+  std::map<std::string, ServiceInstance> instances;  // by path; "drained", "refused" or no state
   std::string group;  // if set, the record exists even without instances
   std::string address;
   std::string release;
@@ -67,7 +71,7 @@ struct HostRecord {
   int64_t certificate_expiry_s = 0;  // Unix time, of the files for TLS to the members; 0: none
   bool drained = false;              // the whole host
 
-  // Removes the drained instances, which nobody misses when the host is switched off.
+  // Removes the drained and refused instances, which nobody misses when the host is switched off.
   void drop_drained();
   // A lost host's record is deleted once it is empty.
   bool empty() const { return instances.empty() && group.empty(); }
@@ -91,10 +95,16 @@ class ServiceKeys {
   std::string alive() const { return hosts() + "alive/"; }
   std::string known() const { return hosts() + "known/"; }
   std::string lost() const { return hosts() + "lost/"; }
+  std::string groups() const { return hosts() + "groups/"; }
 
   // `record_key` is the key that the instance has while it is healthy.
   std::string path(const std::string& record_key, const std::string& owner) const;
   std::string record_key(const std::string& path) const;
+  // The key below statuses() that corresponds to one below records().
+  std::string status_of(std::string_view record_key) const;
+  std::string marker_key(std::string_view record_key) const;
+  // Empty if `key` is not a marker's.
+  std::string record_of_marker(std::string_view key) const;
 
  private:
   std::string prefix_;
@@ -116,7 +126,11 @@ struct InstanceId {
 // A live record that DNS cannot serve is "failing", with the reason.
 std::optional<ServiceInstance> parse_live_record(std::string_view value);
 std::optional<ServiceInstance> parse_status_record(std::string_view value);
-std::optional<HostRecord> parse_host_record(std::string_view value);
+// The group is that in `key`, which the members have authorized, whatever the value says.
+std::optional<HostRecord> parse_host_record(std::string_view key, std::string_view value);
+
+// The current time, as the records have it.
+std::string utc_now();
 
 std::string service_status_value(const ServiceInstance& instance);
 std::string host_record_value(const HostRecord& host);

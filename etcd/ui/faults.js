@@ -65,22 +65,28 @@ export function registrationsOf(metrics) {
 
 // A proxy's gauges stand in while the user may not read the `listing`.
 export function* lostHostFaults(listing, metrics) {
-  const names = (field, gauge, label) => {
-    const found = listing && !listing.unlisted?.includes("lost") ? listing.instances.map((each) => each[field])
-      : (metrics?.latest.get(gauge) ?? []).map(({labels}) => labels[label]);
+  const listed = listing && !listing.unlisted?.includes("lost");
+  const labelsIn = (gauge, label) => (metrics?.latest.get(gauge) ?? []).map(({labels}) => labels[label]);
+  const names = (found) => {
     const distinct = [...new Set(found)].sort();
     return distinct.slice(0, LOST_NAMES_SHOWN).join(", ") + (distinct.length > LOST_NAMES_SHOWN ? ` and ${distinct.length - LOST_NAMES_SHOWN} more` : "");
   };
-  const hosts = names("host_name", "gatehouse_proxy_host_lost_instances", "lost_host");
-  const services = names("service", "gatehouse_proxy_service_lost_instances", "service");
+  const hosts = names(listed ? listing.lost_hosts : labelsIn("gatehouse_proxy_host_lost_instances", "lost_host"));
+  const services = names(listed ? listing.instances.map((each) => each.service) : labelsIn("gatehouse_proxy_service_lost_instances", "service"));
   const instances = services && `, with instances of ${services}`;
-  if (hosts) yield banner("bad", "Lost hosts", `${hosts}${instances}. Restart each host's proxy, or run gatehousectl service forget HOST.`);
+  if (listing?.unserved) yield banner("bad", "Services without a registered instance", names(listing.unserved));
+  if (hosts) {
+    yield banner("bad", "Lost hosts",
+                 `${hosts}${instances}. Restart each host's proxy, or run gatehousectl service forget HOST as an administrator of the cluster.`);
+  }
 }
 
 export function* proxyFaults(metrics) {
   if (!metrics) return;
   const {wanted, missing} = registrationsOf(metrics);
   if (missing) yield banner("bad", "Services of this host are not registered", `Clients cannot find ${missing} of ${wanted} healthy instances. See This proxy.`);
+  const kept = metrics.value("gatehouse_proxy_kept_instances");
+  if (kept) yield banner("warn", "Expired instances are kept", `This host still uses ${kept} whose ports accept connections. See This proxy.`);
   if (metrics.value("gatehouse_proxy_declarations_rejected")) yield banner("warn", "Declarations were rejected", "See This proxy.");
   for (const [title, name, label] of [["Templates are out of date", "gatehouse_proxy_template_current", "file"],
                                       ["Mirrors are not serving", "gatehouse_proxy_cache_serving", "prefix"],

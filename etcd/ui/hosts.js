@@ -31,6 +31,8 @@ export function collectHosts(records, instances) {
     each.host.services.push(each);
   }
   for (const host of unrecorded.values()) all.push(Object.assign(host, {state: stateOfInstances(host.services)}));
+  for (const host of all) host.causes = [];  // the instances that explain its state
+  for (const each of instances.filter(({countsAs, host}) => countsAs !== "healthy" && countsAs === host.state)) each.host.causes.push(each);
   const occurrences = new Map();  // several proxies can run on one machine
   for (const host of all) {
     const identity = JSON.stringify([host.name, host.address]);

@@ -33,7 +33,7 @@ async function askProxy() {
       ...latencyCells(proxy, "gatehouse_proxy_upstream_request_duration_seconds", {endpoint})]};
   }));
   showMirrors();
-  await Promise.all([showLocalServices(), showTemplates(), showRejected()]);
+  await Promise.all([showLocalServices(), showKept(), showTemplates(), showRejected()]);
 }
 
 // The state of a healthy service that is not drained. Without `check`, only the number of missing services is known.
@@ -59,6 +59,13 @@ async function showLocalServices() {
       service, instance, drained ? stateCell(`${health}, drained`, "warn") : state, since,
       wrappedCell(check ? [check.last_check, check.error].filter(Boolean).join("; ") : hint)]};
   }));
+}
+
+async function showKept() {
+  const count = proxy.value("gatehouse_proxy_kept_instances");
+  $("kept").hidden = !count;
+  const items = count ? await debugItems("kept") ?? [{name: `${formatCount(count)} instances`, address: "Open this page on localhost to see them."}] : [];
+  setRows($("kept-list"), items.map(({name, address}, index) => ({key: index, cells: [wrappedCell(name), wrappedCell(address, "mono")]})));
 }
 
 const FORWARDED = "gatehouse_proxy_cache_forwarded_total";

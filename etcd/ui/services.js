@@ -1,20 +1,23 @@
 // The Services view: one row per service or host, which opens to its instances. What needs attention comes first.
 
 import {get, isUnavailable} from "./api.js";
-import {$, escapedText, formatCount, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {$, escapedText, formatCount, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe} from "./health.js";
 import {collectHosts, withoutPort} from "./hosts.js";
 import {refreshing} from "./session.js";
 import {onEnter, parameter, poll, viewUrl} from "./views.js";
 
 const SERVICES_MS = 3000, SERVICES_TIMEOUT_MS = 15000;
-const ROWS_AT_ONCE = 100, NAMES_SHOWN = 4;
+const INSTANCES_PER_POLL = 1000, LOST_PER_POLL = 100;  // a longer list is requested that much less often
+const ROWS_AT_ONCE = 100, NAMES_SHOWN = 4, REASON_CHARACTERS = 120;
 const STATE_CLASSES = {healthy: "good", failing: "bad", drained: "warn", lost: "bad"};  // in the order of the columns
 const rowLimits = {groups: ROWS_AT_ONCE, hosts: ROWS_AT_ONCE, instances: ROWS_AT_ONCE};
 let instances = null;  // null while unknown
 let hosts = [];
+let lostCount = 0;
 let unlisted = [];     // the states that the user may not read
 
+const servicesPauseMs = () => SERVICES_MS * Math.max(1, (instances?.length ?? 0) / INSTANCES_PER_POLL);
 const visibleName = (name) => escapedText(new TextEncoder().encode(name)) || "(none)";
 const openedBy = () => ["service", "host"].find((kind) => parameter(kind) !== null);
 const groupedBy = () => openedBy() ?? (parameter("by") === "host" ? "host" : "service");
@@ -38,6 +41,9 @@ async function askServices() {
     for (const each of instances) each.searchText += ["", each.host.group, each.host.release].join(" ").toLowerCase();
     unlisted = answer.unlisted ?? [];
     show("services-warning", answer.warning ?? "");
+    if (instances.length > 2 * INSTANCES_PER_POLL) {
+      return `As of ${formatTime(Date.now())}. A list of this size is refreshed every ${Math.round(servicesPauseMs() / 1000)} s.`;
+    }
     return instances.length ? "" : "To register a service, run on its host: gatehousectl service add NAME --port PORT";
   } catch (error) {
     if (!isUnavailable(error)) [instances, hosts] = [null, []];
@@ -45,6 +51,13 @@ async function askServices() {
   } finally {
     showServices();
   }
+}
+
+// For the banner.
+async function askLost() {
+  const answer = await get("/cluster/services?state=lost", SERVICES_TIMEOUT_MS);
+  lostCount = answer.instances.length;
+  return answer;
 }
 
 function summarize(list) {
@@ -88,6 +101,14 @@ function showGroups(all, found) {
     someNames(list.flatMap((each) => each.tags).sort())]}));
 }
 
+// Since when the host has been in its state, and why.
+function causeCells({state, lost_at: lostAt, causes}) {
+  const since = state === "lost" ? lostAt : causes.map((each) => each.since).filter(Boolean).sort()[0];
+  const reasons = state === "lost" ? ["It stopped renewing its lease"] : causes.map((each) => each.reason);
+  const time = Date.parse(since);
+  return [{text: Number.isNaN(time) ? "–" : formatTime(time), className: "soft"}, someNames(reasons.map((text) => text.slice(0, REASON_CHARACTERS)))];
+}
+
 function hostRow(host) {
   const {key, address, group, release, state, services, recorded} = host;
   const optional = (text, className) => wrappedCell(text ? visibleName(text) : "–", className);
@@ -97,7 +118,7 @@ function hostRow(host) {
     hostLink(host), partial && state === "healthy" ? stateCell("available") : stateCell(state, STATE_CLASSES[state]),
     optional(address, "mono"), optional(group), optional(release),
     numberCell(services.length ? formatCount(healthy) + (partial ? "" : ` of ${formatCount(services.length)}`) : "–"),
-    someNames(services.map((each) => (each.state === "healthy" ? each.service : `${each.service} (${each.state})`)))]};
+    someNames(services.map((each) => (each.state === "healthy" ? each.service : `${each.service} (${each.state})`))), ...causeCells(host)]};
 }
 
 // ?address= selects one of the clones that share a name.
@@ -174,6 +195,6 @@ export function startServices() {
       $(id).rows[rowLimits[id] - ROWS_AT_ONCE].querySelector("a").focus();
     });
   }
-  poll(null, SERVICES_MS, () => observe("lost", () => get("/cluster/services?state=lost", SERVICES_TIMEOUT_MS)).catch(() => null));  // for the banner
-  poll("services", SERVICES_MS, refreshing("services-note", "the services", "#services", askServices));
+  poll(null, () => SERVICES_MS * Math.max(1, lostCount / LOST_PER_POLL), () => observe("lost", askLost).catch(() => null));
+  poll("services", servicesPauseMs, refreshing("services-note", "the services", "#services", askServices));
 }

@@ -39,7 +39,7 @@ export function poll(view, everyMs, work) {
     running = true;
     if (!document.hidden) await work();
     running = false;
-    timer = setTimeout(turn, again ? 0 : everyMs);
+    timer = setTimeout(turn, again ? 0 : typeof everyMs === "function" ? everyMs() : everyMs);
   };
   onEnter(view, () => {
     if (view !== null || token !== session.token) turn();  // navigation alone does not hurry what all views share

@@ -28,6 +28,7 @@ from tests.lib.s3_server import S3Server
 PAGE = "hosts.md"
 WARM_UP = "12s"
 OUTAGE_S = 60
+DEAD_HOST_S = 20
 LEASE_S = 15 + 5  # --services-ttl, and time for a lease to expire
 
 
@@ -169,6 +170,32 @@ class Site:
         time.sleep(OUTAGE_S)
         self.start_members()
 
+    def set_route_to_members(self, hosts: list[Host], action: str) -> None:
+        for host in hosts:
+            run(host, "; ".join(f"ip route {action} blackhole {member.address}" for member in self.members))
+
+    def cut_off(self) -> None:
+        """Cut two of the three hosts off from the members for a minute"""
+        self.set_route_to_members(self.clones[1:], "add")
+        deadline = time.monotonic() + OUTAGE_S
+        while time.monotonic() < deadline:
+            assert self.resolved() == {host.address for host in self.clones}
+            self.settle(self.clones, 2)
+            time.sleep(1)
+        self.edge.expect("gatehousectl service list --cluster --state lost | wc -l", "2")
+        self.set_route_to_members(self.clones[1:], "del")
+        self.expect_fleet()
+
+    def resolved(self) -> set[str]:
+        return set(self.edge.run(*manual.blocks(PAGE, "Find a service")).split())
+
+    def power_cut(self) -> None:
+        """Cut the power of a host, after the last request"""
+        host = self.clones[-1]
+        assert host.address in self.resolved()
+        host.cut_power()
+        wait_for(lambda: host.address not in self.resolved(), "the dead host to leave DNS", DEAD_HOST_S)
+
     def scale_in(self) -> None:
         """Switch off a host for good"""
         host = self.clones.pop()
@@ -200,9 +227,11 @@ runuser -u gatehouse -- gatehousectl backup restore $ETCD_BACKUP_TO --data-dir d
     def play(self) -> None:
         with self.load:
             for step in (self.set_up, self.balance, self.join, self.deploy, self.deploy_broken, self.reboot, self.upgrade, self.outage,
-                         self.scale_in, self.check_alerts, self.restore):
+                         self.cut_off, self.scale_in, self.check_alerts, self.restore):
                 print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
                 step()
+        print(f"{time.strftime('%X')} {self.power_cut.__doc__}", flush=True)
+        self.power_cut()
         print(f"\n{'':10}{'requests':>10}{'failed':>8}")
         for client in self.clients:
             print(f"{client.name:10}{client.sent:10}{client.failed:8}")

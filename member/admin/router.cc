@@ -55,9 +55,13 @@ Router::Table Router::make_table() {
       {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
        [this](auto& stream, auto&) { return usage::start_page(stream, local_); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
-       [this](auto& stream, auto&) { return etcd::start_cluster_services(stream, local_); }},
+       [this](auto& stream, auto&) {
+         return etcd::start_cluster_services(stream, {local_, background_});
+       }},
       {{{"/cluster/hosts"}, kGet, kAsCaller, {.disabled = no_rest, .no_cors = true}},
-       [this](auto& stream, auto&) { return etcd::start_cluster_hosts(stream, local_); }},
+       [this](auto& stream, auto&) {
+         return etcd::start_cluster_hosts(stream, {local_, background_});
+       }},
       // Scripts of other origins may not read the page, whatever --cors allows.
       {{ui::page_paths(), kGet, kPublic},
        [](auto& stream, auto&) {

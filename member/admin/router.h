@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/debug/pages.h"
+#include "common/env/background_pool.h"
 #include "common/env/executor.h"
 #include "common/http/exchange.h"
 #include "common/rpc/server.h"
@@ -39,12 +40,13 @@ class Router {
  public:
   // For one loop. All that is referred to must outlive it. `gateway` is null with
   // --enable-grpc-gateway=false, `v2` without --enable-v2.
-  Router(const rpc::Server& grpc, etcd::PasswordTarget& local, gateway::Gateway* gateway,
-         v2keys::Service* v2, const metrics::Registry& registry, const Metrics& metrics,
-         log::Logger logger, debug::Pages& pages, State& state, env::Executor& executor,
-         const Access& access, const web::Cors& cors)
+  Router(const rpc::Server& grpc, etcd::PasswordTarget& local, env::BackgroundPool& background,
+         gateway::Gateway* gateway, v2keys::Service* v2, const metrics::Registry& registry,
+         const Metrics& metrics, log::Logger logger, debug::Pages& pages, State& state,
+         env::Executor& executor, const Access& access, const web::Cors& cors)
       : grpc_(grpc),
         local_(local),
+        background_(background),
         gateway_(gateway),
         v2_(v2),
         registry_(registry),
@@ -70,6 +72,7 @@ class Router {
 
   const rpc::Server& grpc_;
   etcd::PasswordTarget& local_;  // calls to grpc_
+  env::BackgroundPool& background_;
   gateway::Gateway* const gateway_;
   v2keys::Service* const v2_;
   const metrics::Registry& registry_;

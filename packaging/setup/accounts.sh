@@ -29,6 +29,12 @@ create_user() { # USER ROLE: with the password in $work/password
   admin user grant-role "$1" "$2"
 }
 
+copy_roles() { # FROM-USER TO-USER
+  admin user get "$1"
+  roles=$(sed -n 's/^Roles: *//p' "$work/output")
+  for role in $roles; do admin user grant-role "$2" "$role"; done
+}
+
 create_group_user() { # PKI GROUP
   group_password "$1" "$2" >"$work/password"
   create_user "$(group_user "$1" "$2")" "group-$2"

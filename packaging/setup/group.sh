@@ -1,5 +1,5 @@
 # gatehouse-setup --bundles DIR --group NAME. Creates, changes or removes a group of application hosts in the running cluster.
-# DIR/state/groups/NAME says that the group exists. Its role is the only record of its services.
+# DIR/state/groups/NAME says that the group exists. Its role says which services it has, and a key repeats that for listings.
 # shellcheck disable=SC2154  # gatehouse-setup sets the options
 
 domain=local/cluster
@@ -75,6 +75,10 @@ withdraw() { # SERVICE
   # A host cannot renew a lease that has a key which it may not write, and would lose its other services too.
   find_leased_records "$1"
   while read -r key; do admin del "$key" </dev/null; done <"$work/keys"
+  # Otherwise keep-if-lost would take those deletions for expiries. Other groups write theirs again.
+  admin get --prefix "/skydns-status/$domain/$1/" --keys-only
+  grep -E '^[A-Za-z0-9/_-]*#keep$' "$work/output" >"$work/keys" || true
+  while read -r key; do admin del "$key" </dev/null; done <"$work/keys"
   echo "withdrew the service $1 from the group $group"
   admin get --prefix "/skydns/$domain/$1/" --keys-only --limit 1
   [ ! -s "$work/output" ] || warn "$1 has other records, which were kept. To see them: $dir/ctl get --prefix /skydns/$domain/$1/"
@@ -96,6 +100,8 @@ update_group() {
   # A name in the certificate would be the user of the proxy's anonymous clients.
   has_group_key "$dir/pki" "$group" || gatehousectl cert issue client "group-$group" --no-user --dir "$dir/pki" >/dev/null
   create_group_user "$dir/pki" "$group"
+  find_former_users "$group"
+  for user in $users; do copy_roles "$user" "$(group_user "$dir/pki" "$group")"; done
   for prefix in /skydns/ /skydns-status/ /skydns-hosts/; do grant read "$prefix"; done
   for kind in alive known lost; do grant readwrite "/skydns-hosts/$kind/$group:"; done
   for service in $wanted; do
@@ -105,6 +111,7 @@ update_group() {
   create_discovery_user "$dir/state/proxy-password"
 
   find_services "$group"
+  admin put "/skydns-hosts/groups/$group" "$granted"
   next="wrote $dir/group-$group.tar. Its hosts may register: ${granted:-no service}
 On each host, or in their image:   gatehouse-setup --install group-$group.tar"
   if [ ! -e "$dir/state/host-discovery" ]; then
@@ -127,6 +134,7 @@ remove_group() {
   for service in $before; do withdraw "$service"; done
   admin role delete "group-$group"
   for kind in known lost alive; do admin del --prefix "/skydns-hosts/$kind/$group:"; done
+  admin del "/skydns-hosts/groups/$group"
   rm -f "$dir/group-$group.tar" "$marker"
   next="removed the group $group. Install the members' bundles to apply the revocation of its certificate"
 }

@@ -94,13 +94,8 @@ create_proxy_user() {
 create_group_users() {
   for group in $(group_names); do
     has_group_key "$dir/pki.next" "$group" || continue
-    roles=
-    if has_group_key "$dir/pki" "$group"; then
-      admin user get "$(group_user "$dir/pki" "$group")"
-      roles=$(sed -n 's/^Roles: *//p' "$work/output")
-    fi
     create_group_user "$dir/pki.next" "$group"
-    for role in $roles; do admin user grant-role "$(group_user "$dir/pki.next" "$group")" "$role"; done
+    if has_group_key "$dir/pki" "$group"; then copy_roles "$(group_user "$dir/pki" "$group")" "$(group_user "$dir/pki.next" "$group")"; fi
   done
 }
 

@@ -70,7 +70,7 @@ void Agent::declare(const Declared& declared) {
         upstream_,
         templates::Templates::Options{options_.key_namespace, options_.services.prefix,
                                       options_.services.domain, options_.services.host_name,
-                                      address_},
+                                      address_, options_.kept},
         registry_);
   }
   if (templates_) templates_->declare(declared.templates);

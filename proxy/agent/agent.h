@@ -37,6 +37,7 @@ struct AgentOptions {
   std::string key_namespace;
   std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
   const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
+  kept::Host* kept = nullptr;                                   // likewise
 };
 
 class Agent {

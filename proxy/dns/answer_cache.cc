@@ -15,6 +15,7 @@ size_t memory_of(const Answer& answer) {
     bytes += section->capacity() * sizeof(Record);
     for (const Record& record : *section) bytes += record.owner.wire().size() + record.data.size();
   }
+  for (const std::string& path : answer.paths) bytes += sizeof(std::string) + path.size();
   return bytes;
 }
 

@@ -128,6 +128,12 @@ Services Directory::find(const Name& name, const Selection& selection) {
     }
   }
   const bool wild = !scope.pattern.empty();
+  // Resolvers also ask for the zone itself, and "_tcp" and the like are not part of any service.
+  const Name* const zone = index_.zones().around(name);
+  if (zone != nullptr && *zone != name && scope.key.size() > index_.zones().prefix.size() + 1 &&
+      scope.key.find("/_", index_.zones().prefix.size()) == std::string::npos) {
+    paths_.emplace_back(scope.key, 0, scope.key.size() - 1);
+  }
   scope.end = prefix_end(scope.key);
   scope.size = index_.keys().count(scope.range());
   if (scope.size == 0 && !wild) {
@@ -140,7 +146,7 @@ Services Directory::find(const Name& name, const Selection& selection) {
   scope.direct = selection.direct;
 
   Lists lists;
-  for (const std::string& tag : selection.tags) lists.push_back(&index_.tags().of(tag));
+  for (const std::string& tag : selection.tags) lists.push_back(&tagged(scope, tag));
   if (selection.direct && !wild && !scope.range().point()) {
     lists.push_back(&index_.depths().of(labels.size() + 1));
   }
@@ -194,6 +200,24 @@ void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, En
     }
     return out.size() < limit;
   });
+}
+
+const mirror::Tree& Directory::tagged(const Scope& scope, const std::string& tag) {
+  const mirror::Tree& unindexed = index_.of_kind(Index::kUnindexedTags);
+  if (unindexed.count(scope.range()) == 0) return index_.tags().of(tag);
+  mirror::Tree& list = completed_lists_.emplace_back(index_.tags().of(tag));
+  const auto matches_tag = [&](const std::string& own) {
+    return fold(own) == tag || '_' + fold(own) == tag;
+  };
+  // Each byte counts as a step, because one record can have thousands of tags.
+  unindexed.visit(scope.range(), [&](const mirror::Entry& entry) {
+    steps_left_ -= std::min(steps_left_, entry.value().size());
+    if (std::ranges::any_of(parse(entry).service.tags, matches_tag)) {
+      list.put(mirror::EntryRef(entry));
+    }
+    return steps_left_ > 0;
+  });
+  return list;
 }
 
 const mirror::Entry* Directory::first(const Scope& scope, const Lists& lists) {
@@ -257,6 +281,8 @@ Services Directory::find_names_of(const std::string& address) {
 Found Directory::parse(const mirror::Entry& entry) const {
   Result<Service> service = parse_service(entry.value());
   CHECK_MSG(service.ok(), "the index lists only valid records");
+  // A kept instance may be dropped at any moment.
+  if (service->keep_s != 0 && entry.revisions().modified == 0) service->ttl_s = 1;
   return {*std::move(service), entry.key().substr(index_.zones().prefix.size()), lease_of(entry)};
 }
 

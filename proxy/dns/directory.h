@@ -13,9 +13,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proxy/dns/index.h"
@@ -72,6 +74,8 @@ class Directory {
   bool exhausted() const { return steps_left_ == 0 || parsed_left_ == 0; }
   // A result may be a subset that the seed has chosen.
   bool sampled() const { return sampled_; }
+  // The keys at or below which find() has looked for instances, without trailing slashes.
+  std::vector<std::string> take_paths() { return std::move(paths_); }
 
  private:
   struct Scope;
@@ -86,6 +90,8 @@ class Directory {
                     Entries& out);
   // The list of the one group that the services nearest to the name have; null if none or several.
   const mirror::Tree* common_group(const Scope& scope);
+  // The records of the scope that have the tag.
+  const mirror::Tree& tagged(const Scope& scope, const std::string& tag);
   Found parse(const mirror::Entry& entry) const;
 
   const Index& index_;
@@ -93,6 +99,8 @@ class Directory {
   size_t steps_left_ = kMaxSteps;
   size_t parsed_left_ = kMaxParsed;
   bool sampled_ = false;
+  std::vector<std::string> paths_;
+  std::list<mirror::Tree> completed_lists_;  // by tagged()
 };
 
 }  // namespace gatehouse::dns

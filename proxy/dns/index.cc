@@ -77,11 +77,18 @@ void Index::set_listed(const mirror::Entry& entry, bool listed) {
   if (!service->group.empty()) set_member(groups_, service->group, entry, listed);
   set_member(priorities_, service->priority, entry, listed);
   set_member(distances_, vicinity_.distance(address), entry, listed);
+  bool unindexed = false;
   for (const std::string& tag : service->tags) {
-    set_member(tags_, fold(tag), entry, listed);
     // HAProxy queries SRV records only for names that begin with an underscore.
-    set_member(tags_, '_' + fold(tag), entry, listed);
+    for (const std::string& label : {fold(tag), '_' + fold(tag)}) {
+      if (tags_.contains(label) || (listed && tags_.size() < kMaxTagLists)) {
+        set_member(tags_, label, entry, listed);
+      } else {
+        unindexed = true;
+      }
+    }
   }
+  if (unindexed || !listed) set_member(kinds_[kUnindexedTags], entry, listed);
   if (address.empty()) return;
   const mirror::EntryRef key_only =
       mirror::make_tombstone(address_prefix(address).append(entry.key()), 0);

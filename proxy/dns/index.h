@@ -34,8 +34,11 @@ class Index {
     kText,
     kMail,
     kGrouped,
+    kUnindexedTags,  // it has a tag for which there was no room in tags()
     kKinds,
   };
+  // A list takes a hundred times the bytes of a short tag, and any host can write records.
+  static constexpr size_t kMaxTagLists = 50'000;
 
   // None of the lists is empty.
   template <typename Property>

@@ -112,7 +112,7 @@ class LookUp {
       if (!services.exists && owner != *zone) response_.rcode = Rcode::kNxDomain;
     }
     if (response_.ttl_s <= kShortTtlS) leases_.clear();
-    return {std::move(response_), std::move(leases_), reusable};
+    return {std::move(response_), std::move(leases_), reusable, directory_.take_paths()};
   }
 
  private:

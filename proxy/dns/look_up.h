@@ -23,6 +23,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "common/log/log.h"
@@ -46,6 +47,7 @@ struct Answer {
   std::vector<int64_t> leases;
   // It depends only on the question, the index and the revision.
   bool reusable = false;
+  std::vector<std::string> paths;  // see Directory::take_paths()
 };
 
 // `query` has a question and no fault. One outside of the zones is refused.

@@ -46,6 +46,15 @@ Responder::~Responder() {
   wake_->close();
 }
 
+void Responder::keep_instances(kept::Host& host) {
+  const auto index_again = [this] {
+    indexed_.reset();
+    update_index();
+  };
+  kept_.emplace(host, index_again);
+  index_again();
+}
+
 std::string Responder::respond(std::string_view message, Transport transport,
                                std::string* awaited) {
   const uint64_t started_us = executor_.now_us();
@@ -55,6 +64,9 @@ std::string Responder::respond(std::string_view message, Transport transport,
     return {};
   }
   const Answer& found = answer(*query);
+  if (kept_) {
+    for (const std::string& path : found.paths) kept_->use(path);
+  }
   const std::optional<Name> alias = external_alias(*query, found.response);
   std::optional<Response> completed;
   if (alias || !found.leases.empty()) {
@@ -126,7 +138,8 @@ bool Responder::add_external_addresses(const Name& target, Type type, Response& 
 
 bool Responder::is_readable(const mirror::Mirror& mirror) const {
   return mirror.serving(zones_.is_public) || mirror.state() == mirror::State::kFromDisk ||
-         (zones_.is_public && mirror.state() == mirror::State::kDnsOnly);
+         (mirror.state() == mirror::State::kDnsOnly &&
+          (zones_.is_public || mirror.saved_without_auth()));
 }
 
 const mirror::Mirror& Responder::update_index() {
@@ -142,7 +155,7 @@ const mirror::Mirror& Responder::update_index() {
     if (never_loaded && is_readable(*wider)) source = wider.get();
   }
   if (auto view = source->store.view(); view != indexed_) {
-    index_.update(view->tree);
+    index_.update(kept_ ? kept_->merge(view->tree) : view->tree);
     indexed_ = std::move(view);
     cache_.clear();
   }

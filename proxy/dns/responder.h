@@ -20,6 +20,7 @@
 #include "common/rpc/client.h"
 #include "proxy/dns/answer_cache.h"
 #include "proxy/dns/external_hosts.h"
+#include "proxy/dns/kept_records.h"
 #include "proxy/dns/lease_times.h"
 #include "proxy/dns/look_up.h"
 #include "proxy/dns/metrics.h"
@@ -40,6 +41,11 @@ class Responder {
   void resolve_external_hosts(ExternalHosts::Resolve resolve) {
     external_.emplace(executor_, std::move(resolve), logger_);
   }
+
+  // From now on, expired instances are kept if their service asks for it.
+  void keep_instances(kept::Host& host);
+  // Whether queries get answers other than SERVFAIL.
+  bool ready() { return is_readable(update_index()); }
 
   // "": there is nothing to answer. A caller that can wait passes `awaited`. If that is set to a
   // host name, there is no response yet: call wait(), then respond() again without `awaited`.
@@ -76,6 +82,7 @@ class Responder {
   const log::Logger logger_;
   LeaseTimes leases_;
   std::optional<ExternalHosts> external_;
+  std::optional<KeptRecords> kept_;
   Index index_{zones_, logger_};
   std::shared_ptr<const mirror::View> indexed_;
   AnswerCache cache_;  // for indexed_

@@ -30,7 +30,7 @@ class Server {
 
   // `mirrors` has one with all keys of the zones. All that is referred to outlives it.
   Server(loop::EventLoop& loop, Zones zones, const mirror::Mirrors& mirrors,
-         upstream::Upstream& upstream, metrics::Registry& registry);
+         upstream::Upstream& upstream, kept::Host& kept, metrics::Registry& registry);
 
   // Once. Returns the address with the port that the kernel chose where it was 0. Errors name it.
   Result<net::Address> listen(const net::Address& address, loop::ListeningSockets* sockets);
@@ -41,6 +41,7 @@ class Server {
   // Frees the address.
   void close();
 
+  bool ready() { return responder_.ready(); }
   size_t connections() const { return connections_.size(); }
   size_t lease_calls() const { return responder_.leases().calls(); }
 

@@ -7,14 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/prefix.h"
 #include "common/codec/json_writer.h"
 #include "common/net/address.h"
-#include "common/rpc/typed.h"
 #include "common/web/answer.h"
-#include "etcd/client/methods.h"
 #include "etcd/gateway/on_behalf.h"
-#include "etcd/services/handler.h"
 #include "proto/rpc.pb.h"
 #include "proxy/dns/directory.h"
 
@@ -22,7 +18,6 @@ namespace gatehouse::dns {
 
 namespace {
 
-constexpr uint64_t kListTimeoutMs = 5000;
 constexpr size_t kMaxIgnoredBytes = 200;
 
 Result<ListOptions> list_options(const http::RequestHead& head, const std::string& domain) {
@@ -104,49 +99,34 @@ web::Answer targets_by_state(const etcd::ServiceListing& listing, const ListOpti
 }
 
 // The instances that DNS answers with.
-class ServiceList final : public http::StreamHandler {
+class HealthyTargets final : public etcd::ListingJob {
  public:
-  ServiceList(http::ServerStream& stream, etcd::PasswordTarget& target, const std::string& prefix,
-              ListOptions options)
-      : stream_(stream),
-        prefix_(prefix),
-        options_(std::move(options)),
-        caller_(stream, target, kListTimeoutMs) {
-    etcdserverpb::RangeRequest request;
-    request.set_key(prefix + '/');
-    request.set_range_end(prefix_end(prefix + '/'));
-    request.set_serializable(true);  // the list is wanted also while the members have no leader
-    caller_.call(client::kRange.path, rpc::serialize_message(request),
-                 [this](const rpc::CallResult& result, std::string_view response) {
-                   etcdserverpb::RangeResponse range;
-                   const Status status =
-                       result.status.ok() ? rpc::parse_message(response, range) : result.status;
-                   answer(status, range);
-                 });
+  HealthyTargets(std::string prefix, ListOptions options)
+      : prefix_(std::move(prefix)), options_(std::move(options)) {}
+
+  etcd::Reads next_reads() const override {
+    return complete_ ? etcd::Reads() : options_.filter.reads_below(prefix_ + '/');
   }
 
-  void on_body(std::string_view bytes) override { stream_.consumed(bytes.size()); }
-  void on_end(const http::Headers&) override {}
-  void on_abort(const http::Abort&) override { caller_.cancel(); }
+  Status take(const Status& read, const etcd::Ranges& responses) override {
+    complete_ = true;
+    for (const etcdserverpb::RangeResponse& range : responses) {
+      for (const mvccpb::KeyValue& pair : range.kvs()) {
+        if (!pair.key().starts_with(prefix_)) continue;
+        items_.push_back(target_item(std::string_view(pair.key()).substr(prefix_.size()),
+                                     pair.value(), options_));
+      }
+    }
+    return read;
+  }
+
+  web::Answer answer() const override { return answer_of(items_, options_); }
 
  private:
-  void answer(const Status& status, const etcdserverpb::RangeResponse& range) {
-    if (!status.ok()) return web::send(stream_, gateway::error_answer(status), web::Cors::none());
-    std::vector<std::string> items;
-    for (const auto& pair : range.kvs()) {
-      if (!pair.key().starts_with(prefix_)) continue;
-      items.push_back(
-          target_item(std::string_view(pair.key()).substr(prefix_.size()), pair.value(), options_));
-    }
-    web::Answer list = answer_of(items, options_);
-    caller_.add_source_headers(list.headers);
-    web::send(stream_, list, web::Cors::none());
-  }
-
-  http::ServerStream& stream_;
-  const std::string& prefix_;
-  ListOptions options_;
-  etcd::HttpCaller caller_;
+  const std::string prefix_;
+  const ListOptions options_;
+  std::vector<std::string> items_;
+  bool complete_ = false;
 };
 
 }  // namespace
@@ -164,7 +144,7 @@ std::string target_item(std::string_view path, std::string_view value, const Lis
 }
 
 std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
-                                                        etcd::PasswordTarget& target,
+                                                        etcd::ListingSource source,
                                                         const std::string& prefix,
                                                         const std::string& domain) {
   Result<ListOptions> options = list_options(stream.request(), domain);
@@ -173,11 +153,14 @@ std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stre
   }
   std::vector<std::string>& states = options->filter.states;
   if (states == std::vector<std::string>{"healthy"}) states.clear();
-  if (states.empty()) return std::make_unique<ServiceList>(stream, target, prefix, *options);
-  return etcd::start_listing(stream, target, {prefix, options->filter},
-                             [asked = *options](const etcd::ServiceListing& listing) {
-                               return targets_by_state(listing, asked);
-                             });
+  if (states.empty()) {
+    return etcd::start_listing(stream, source, std::make_unique<HealthyTargets>(prefix, *options));
+  }
+  const auto format = [asked = *options](const etcd::ServiceListing& listing) {
+    return targets_by_state(listing, asked);
+  };
+  return etcd::start_listing(stream, source,
+                             etcd::make_listing_job({prefix, options->filter}, format));
 }
 
 }  // namespace gatehouse::dns

@@ -16,8 +16,7 @@
 #include <string_view>
 
 #include "common/http/exchange.h"
-#include "etcd/access/http_caller.h"
-#include "etcd/services/listing.h"
+#include "etcd/services/handler.h"
 
 namespace gatehouse::dns {
 
@@ -31,10 +30,9 @@ struct ListOptions {
 std::string target_item(std::string_view path, std::string_view value,
                         const ListOptions& options = {});
 
-// For a GET. The keys below `prefix` ("/skydns") are read by a call to `target`, as the client that
-// asks and with its rights. All that is referred to outlives the stream.
+// For a GET. The keys below `prefix` ("/skydns") are read with the client's permissions.
 std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream,
-                                                        etcd::PasswordTarget& target,
+                                                        etcd::ListingSource source,
                                                         const std::string& prefix,
                                                         const std::string& domain);
 

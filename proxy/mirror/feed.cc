@@ -11,6 +11,7 @@
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/history.h"
+#include "proxy/mirror/shrink_poll.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::mirror {
@@ -36,11 +37,7 @@ Feed::Feed(Mirror& mirror, FeedContext& context, size_t max_list_bytes)
       wake_(std::make_shared<Wake>(executor_, [this] { on_wake(); })),
       pause_timer_(executor_, [this] { go_on(); }),
       max_list_bytes_(max_list_bytes),
-      silence_timer_(executor_,
-                     [this] {
-                       const bool heard = mirror_.cluster_id() != 0 || mirror_.version() != 0;
-                       if (!heard) answer_from_disk();
-                     }),
+      silence_timer_(executor_, [this] { on_silence(); }),
       progress_timer_(executor_, [this] { ask_progress(); }),
       check_timer_(executor_, [this] { check(); }) {
   set(Condition());
@@ -77,6 +74,7 @@ void Feed::set(Supply supply) {
 // ---- the list
 
 void Feed::list() {
+  shrink_poll_.reset();
   std::optional<Caller> caller = mirrors_.lister(mirror_, executor_.now_ms());
   if (!caller && mirror_.store.revision() == 0) {
     // The reader of some keys may be allowed their directory. If not, its loan is still good.
@@ -135,7 +133,11 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   listed_sources_.add_member(mirror_.member_id());
   // The cluster has authentication: the copy must not be served if this listing fails.
   if (signed_in(upstream_) && copy_ && !copy_->dns_only) copy_.reset();
-  stop_serving_from_disk();
+  if (!copy_ || !mirrors_.serves_dns(mirror_)) {
+    stop_serving_from_disk();
+  } else if (mirror_.condition().contents == Contents::kSaved) {
+    set(Audience::kAuthorized);  // other clients now read from the members
+  }
   // An automatic mirror is not read to its end only to find that it is too large.
   return !too_large(mirror_.by_use() ? bytes + to_come : bytes);
 }
@@ -158,6 +160,8 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   const Caller caller = listing_->caller();
   listing_.reset();
   mirror_.set_verified(listing_doubts_);
+  // Public DNS goes on from its disk copy without a gap. Others wait for the check below.
+  if (!mirrors_.options().dns_public) stop_serving_from_disk();
   set({Contents::kProven, mirror_.condition().audience, Supply::kInterrupted});
   verifier_->verify();
   end_check();
@@ -193,6 +197,7 @@ void Feed::on_list_failed(const Status& why) {
 
 void Feed::restore(Copy copy, uint64_t age_ms) {
   if (listed() || mirror_.state() == State::kDenied) return;
+  mirror_.set_saved_without_auth(!copy.dns_only);
   copy_ = std::move(copy);
   if (mirror_.version() != 0) ask_version();  // a member answered before the copy was read
   copy_fresh_ms_ = static_cast<int64_t>(executor_.now_ms() - age_ms);
@@ -201,10 +206,21 @@ void Feed::restore(Copy copy, uint64_t age_ms) {
   silence_timer_.arm(kSilenceMs);
 }
 
+void Feed::on_silence() {
+  const bool heard = mirror_.cluster_id() != 0 || mirror_.version() != 0;
+  if (heard && !mirrors_.serves_dns(mirror_)) return;
+  answer_from_disk();
+  if (heard && mirror_.condition().contents == Contents::kSaved) set(Audience::kAuthorized);
+}
+
 void Feed::answer_from_disk() {
-  if (!copy_ || mirror_.condition().contents == Contents::kSaved) return;
-  mirror_.set_identity(copy_->cluster_id, copy_->member_id, copy_->raft_term);
-  mirror_.set_version(copy_->version);
+  if (!copy_ || mirror_.state() == State::kFromDisk) return;
+  if (mirror_.state() == State::kDnsOnly)
+    return set(copy_->dns_only ? Audience::kAuthorized : Audience::kAnyone);
+  if (mirror_.cluster_id() == 0) {
+    mirror_.set_identity(copy_->cluster_id, copy_->member_id, copy_->raft_term);
+  }
+  if (mirror_.version() == 0) mirror_.set_version(copy_->version);
   mirror_.store.reset(copy_->tree, copy_->revision);
   mirror_.set_fresh(copy_fresh_ms_);
   set({Contents::kSaved, copy_->dns_only ? Audience::kAuthorized : Audience::kAnyone});
@@ -246,7 +262,12 @@ bool Feed::too_large(size_t bytes) {
   set({Contents::kTooLarge, Audience::kUnknown,
        mirror_.by_use() ? Supply::kRefused : Supply::kList});
   mirror_.store.reset(Tree(), 0);
-  if (!mirror_.by_use()) pause_timer_.arm(kTooLargePauseMs);
+  if (!mirror_.by_use()) {
+    pause_timer_.arm(kTooLargePauseMs);
+    shrink_poll_ = std::make_unique<ShrinkPoll>(
+        upstream_, mirror_.own_caller(), mirror_.range(),
+        [this] { pause_timer_.arm(upstream_.entropy().next() % ShrinkPoll::kIntervalMs); });
+  }
   mirrors_.demand.keeper.ring();
   return true;
 }

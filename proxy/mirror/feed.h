@@ -13,7 +13,7 @@
 //
 // While it lists anew or pauses the mirror keeps what it had, and serves it. What a proxy before
 // this one has left on disk is served, too, as long as there is no whole list and no member
-// answers.
+// answers. DNS has no member to turn to, so it uses that copy until the list is complete.
 //
 // Once a second, one anonymous request for all feeds reads the cluster's revision (feed_check.cc).
 // The response shows how fresh the mirror is and whether the cluster was compacted, and a refusal
@@ -49,6 +49,8 @@
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
+
+class ShrinkPoll;
 
 class Feed final : private rpc::ClientHandler,
                    private Listing::Owner,
@@ -102,6 +104,7 @@ class Feed final : private rpc::ClientHandler,
   // Verifier::Owner
   void on_unproven() override;
   void on_verified() override;
+  uint64_t proven_history() const override { return proven_history_; }
   void on_unverifiable(bool replaced, uint64_t delay_ms) override;
   bool resumes_unproven() const;
   void reload(bool replaced);
@@ -152,6 +155,7 @@ class Feed final : private rpc::ClientHandler,
   void ask_progress();
   // `bytes` is what there is, or is to be.
   bool too_large(size_t bytes);
+  void on_silence();
   void stop_serving_from_disk();
   void answer_from_disk();
   void drop_copy_unless_of(uint64_t cluster_id);
@@ -173,6 +177,7 @@ class Feed final : private rpc::ClientHandler,
 
   size_t max_list_bytes_;
   std::optional<Listing> listing_;  // in progress
+  std::unique_ptr<ShrinkPoll> shrink_poll_;  // while a configured mirror is too large
   Sources listed_sources_;
   uint64_t listing_doubts_ = 0;         // Mirror::doubts() when the listing began
   std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due

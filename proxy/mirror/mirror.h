@@ -110,6 +110,8 @@ class Mirror {
   int64_t fresh_ms() const { return fresh_ms_.load(std::memory_order_acquire); }
   // Executor::now_ms() when the feed last omitted a check because no client uses the mirror; 0 if
   // it never has. Until then, its age was no sign of trouble.
+  // Its copy on disk was made while anyone could read it.
+  bool saved_without_auth() const { return saved_without_auth_.load(); }
   uint64_t rested_ms() const { return rested_ms_.load(std::memory_order_relaxed); }
   // All was committed up to `revision` when a member was asked at asked_ms.
   void confirm(int64_t revision, uint64_t asked_ms);
@@ -177,6 +179,7 @@ class Mirror {
   void tell() { listeners.ring(); }
   // All that was committed at this moment is there. Unlike confirm() it may take back what was said.
   void set_fresh(int64_t ms) { fresh_ms_.store(ms, std::memory_order_release); }
+  void set_saved_without_auth(bool open) { saved_without_auth_.store(open); }
   void set_rested(uint64_t ms) { rested_ms_.store(ms, std::memory_order_relaxed); }
   void set_identity(uint64_t cluster_id, uint64_t member_id, uint64_t raft_term);
   void set_history_id(uint64_t id) { history_id_.store(id); }
@@ -213,6 +216,7 @@ class Mirror {
   std::atomic<uint64_t> raft_term_{0};
   std::atomic<int64_t> fresh_ms_{0};
   std::atomic<uint64_t> rested_ms_{0};
+  std::atomic<bool> saved_without_auth_{false};
   std::atomic<int64_t> version_{0};
   std::atomic<uint64_t> ticks_{0};
   std::atomic<uint64_t> cut_off_since_ms_{0};

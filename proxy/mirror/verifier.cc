@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/history.h"
 #include "proxy/mirror/revision_question.h"
 
 namespace gatehouse::mirror {
@@ -41,7 +42,9 @@ Verifier::Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t 
 }
 
 void Verifier::verify() {
-  if (mirror_.verified() || check_ || continuous_ || listing_ || compare_timer_.armed()) return;
+  if (mirror_.verified() || check_ || awaited_ != Awaited::kNothing || listing_ ||
+      compare_timer_.armed())
+    return;
   std::optional<Caller> caller = context_.mirrors.prober(mirror_, upstream_.executor().now_ms());
   if (!caller) return retry_timer_.arm(kRetryMs);
   begin_proof();
@@ -56,8 +59,12 @@ void Verifier::begin_proof() {
 
 void Verifier::on_checked(HistoryCheck::Outcome outcome) {
   check_.reset();
-  if (outcome == HistoryCheck::Outcome::kContinuous && !must_compare_) {
-    continuous_ = true;
+  const bool continuous = outcome == HistoryCheck::Outcome::kContinuous;
+  // A corrupt member reports the right history.
+  const bool has_id = outcome == HistoryCheck::Outcome::kUnproven && owner_.proven_history() != 0 &&
+                      connection_ >= upstream_.first_clean_connection();
+  if ((continuous || has_id) && !must_compare_) {
+    awaited_ = continuous ? Awaited::kSources : Awaited::kHistory;
     source_call_.reset();  // it began before this proof
     return check_sources();
   }
@@ -90,15 +97,21 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
     mirror_.doubt();
     return schedule_comparison();
   }
+  if (awaited_ == Awaited::kHistory &&
+      (!status.ok() ||
+       etcd::history_of_status(response).value_or(etcd::History()).id != owner_.proven_history())) {
+    return schedule_comparison();
+  }
   // All verifiers are due at the same moment, and share the call.
   const uint64_t running_ms = upstream_.executor().now_ms() - context_.started_ms;
   source_timer_.arm(kSourceCheckMs - running_ms % kSourceCheckMs);
-  std::exchange(continuous_, false) ? succeed() : owner_.on_verified();
+  if (std::exchange(awaited_, Awaited::kNothing) == Awaited::kNothing) return owner_.on_verified();
+  succeed();
 }
 
 void Verifier::schedule_comparison() {
   must_compare_ = true;
-  continuous_ = false;
+  awaited_ = Awaited::kNothing;
   check_.reset();
   source_call_.reset();
   mirror_.note_quorum(upstream_.executor().now_ms());

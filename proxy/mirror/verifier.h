@@ -1,9 +1,10 @@
 // Verifier: proves, after every new connection to a member, that a mirror still follows the
 // cluster's history, or finds that it does not.
 //
-// A HistoryCheck settles it with one read if any connection has survived. Otherwise the range is
-// listed at the mirror's revision and compared with the mirror, pair by pair. That costs as much as
-// a reload, so it waits for a random delay, but watchers carry on if nothing differs.
+// A HistoryCheck settles it with one read if any connection has survived. So does a member that
+// reports the mirror's history ID. Otherwise, as with etcd, the range is listed at the mirror's
+// revision and compared with the mirror, pair by pair. That costs as much as a reload, so it waits
+// for a random delay, but watchers carry on if nothing differs.
 //
 // The same comparison follows if the Sources are not confirmed. They are checked in every proof,
 // when a watch meets another history, and periodically.
@@ -44,6 +45,8 @@ class Verifier final : private Listing::Owner {
     // A comparison is due. From now on, the store may only change by the events of a new watch.
     virtual void on_unproven() = 0;
     virtual void on_verified() = 0;
+    // The ID that a member reported while the mirror was verified; 0 if there is none.
+    virtual uint64_t proven_history() const = 0;
     // The range has to be listed again, after `delay_ms`. `replaced`: the mirror is known to be
     // wrong; otherwise its revision is compacted and cannot be compared.
     virtual void on_unverifiable(bool replaced, uint64_t delay_ms) = 0;
@@ -91,7 +94,9 @@ class Verifier final : private Listing::Owner {
   size_t compared_limit_ = 0;  // its size in the store
   size_t compared_bytes_ = 0;
   bool must_compare_ = false;  // until a comparison has succeeded
-  bool continuous_ = false;    // the running proof lacks only the check of the sources
+  // What the running proof still needs from the check of the sources.
+  enum class Awaited : uint8_t { kNothing, kSources, kHistory };
+  Awaited awaited_ = Awaited::kNothing;
   std::shared_ptr<SourceQuery::Ticket> source_call_;
 
   // What the running proof covers.

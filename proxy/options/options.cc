@@ -167,6 +167,7 @@ class Translator {
         wrong("metrics-addr", address.status());
       }
     }
+    options_.metrics_idle_methods = settings_.boolean("metrics-idle-methods");
     options_.client_limits = {settings_.uint32("max-connections-per-client"),
                               settings_.uint32("max-requests-per-second-per-client")};
     options_.browsers = {settings_.list("host-whitelist"), settings_.list("cors")};
@@ -490,6 +491,7 @@ class Translator {
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-linger"));
     options_.services_retention =
         std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-retention"));
+    options_.services_track_lost_hosts = settings_.boolean("services-track-lost-hosts");
     options_.services_socket = settings_.string("services-socket");
     options_.services_group = settings_.string("services-group");
     if (!options_.services_group.empty()) {

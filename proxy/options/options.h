@@ -96,6 +96,7 @@ struct Options : Destination {
   std::string listen_addr;                     // the same as written, for the log
   bool listen_addr_given = false;
   std::optional<net::Address> metrics_address;
+  bool metrics_idle_methods = true;
   std::string resolver_prefix;                         // "": this proxy is not registered
   int64_t resolver_ttl_s = 0;                          // at least 1 where there is a prefix
   size_t max_request_bytes = 1536 * 1024;              // of a REST body
@@ -142,6 +143,7 @@ struct Options : Destination {
   std::chrono::seconds services_ttl{15};
   std::chrono::seconds services_linger{10};
   std::chrono::seconds services_retention{0};
+  bool services_track_lost_hosts = true;
 
   // -- the process
   std::string config_file;  // "": none

@@ -74,6 +74,9 @@ OptionList listening() {
        "TTL of the --resolver-prefix registration, in seconds"},
       {"metrics-addr", Type::kString, "", group,
        "additional URL that serves /metrics and the health checks, but not the API"},
+      {"metrics-idle-methods", Type::kBool, "true", group,
+       "export the series of each gRPC method and REST route before its first call; there are "
+       "about 2,000"},
       {.name = "max-concurrent-streams",
        .type = Type::kUint32,
        .default_text = "4294967295",
@@ -410,6 +413,8 @@ OptionList services() {
       {"services-group", Type::kString, "", group,
        "name of this host's group of application hosts; the host is then listed even without "
        "services, and Prometheus can discover it"},
+      {"services-track-lost-hosts", Type::kBool, "true", group,
+       "record and export the lost hosts of the whole cluster; a few proxies are enough for that"},
       {.name = "services-retention",
        .type = Type::kDuration,
        .default_text = "72h",

@@ -151,6 +151,8 @@ class Upstream final : private env::TurnEndHook {
   // member behind it may have changed (it may lead through a load balancer), and all are when a
   // member turns out to be corrupt or of another history.
   uint64_t last_connection() const { return last_connection_; }
+  // Connections below this number may have carried the data of a corrupt or foreign member.
+  uint64_t first_clean_connection() const { return first_clean_connection_; }
   // Called for each new number, before any response arrives on a new connection. It must not start
   // calls. There is one listener; null removes it.
   void set_connection_listener(std::function<void()> listener) {
@@ -261,6 +263,7 @@ class Upstream final : private env::TurnEndHook {
   std::vector<Load> candidates_;  // scratch of pick
   uint64_t reconnect_from_ms_ = 0;
   uint64_t last_connection_ = 0;
+  uint64_t first_clean_connection_ = 0;
   Outage outage_{options_.outage_wait_ms};
   std::list<Call*> held_;
   env::Timer follow_timer_{executor_, [this] { follow_list(); }};

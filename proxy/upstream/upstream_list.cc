@@ -117,6 +117,7 @@ void Upstream::on_wrong_data(Endpoint& endpoint) {
   const Rank rank = endpoint.rank();
   if (rank < Rank::kCorrupt || (rank == Rank::kCorrupt && all_have_wrong_data())) return;
   // Mirrors may hold what it has sent. This makes them compare their contents with another member.
+  first_clean_connection_ = last_connection_ + 1;
   for (const auto& each : endpoints_) each->renumber();
   if (endpoint.connected()) endpoint.evacuate();
   if (rank != Rank::kForeign) return;

@@ -80,6 +80,7 @@ class Applications(threading.Thread):
     def __init__(self, fleet: Fleet) -> None:
         super().__init__(daemon=True)
         self.fleet, self.sent, self.good, self.closing = fleet, 0, 0, threading.Event()
+        self.incomplete: set[int] = set()  # services
         self.start()
 
     def run(self) -> None:
@@ -94,7 +95,11 @@ class Applications(threading.Thread):
 
     def count(self, resolver: Resolver) -> None:
         # change() drains one instance of the first service.
-        self.good += sum(answers >= INSTANCES - (host < INSTANCES) for host, answers in resolver.responses())
+        for host, answers in resolver.responses():
+            if answers >= INSTANCES - (host < INSTANCES):
+                self.good += 1
+            else:
+                self.incomplete.add(host // INSTANCES)
 
     def close(self) -> None:
         self.closing.set()
@@ -177,7 +182,8 @@ def measure(fleet: Fleet, seconds: float, events: bool) -> Iterator[Figures]:
             yield crash(fleet, "All servers killed", fleet.servers)
     after = fleet.registrations()
     dropped = [key for key in before if after.get(key) != before[key] and "/s0/" not in key]  # s0 was drained
-    yield {DROPPED: str(len(dropped)), WRONG: f"{applications.sent - applications.good} of {applications.sent:,}"}
+    # A kept instance is registered anew without having left DNS.
+    yield {DROPPED: str(len(applications.incomplete) if fleet.keeps else len(dropped)), WRONG: f"{applications.sent - applications.good} of {applications.sent:,}"}
 
 
 def main() -> None:
@@ -186,7 +192,7 @@ def main() -> None:
     parser.set_defaults(seconds=30)
     parser.add_argument("fleets", nargs="*", default=["bundle:100", "bundle:1000:2m", "defaults:100", "consul:100"],
                         metavar="KIND:HOSTS[:TTL]", help="bundle, defaults (the bundle without its tuning), open (the bundle without "
-                        "authentication) or consul; a multiple of ten; --services-ttl (default: %(default)s)")
+                        "authentication), kept (the bundle with keep-if-lost) or consul; a multiple of ten; --services-ttl (default: %(default)s)")
     parser.add_argument("--threads", type=int, help="of each proxy, instead of the bundle's or the default")
     parser.add_argument("--at-rest", action="store_true", help="skip the deployment and the failures")
     options = parser.parse_args()
@@ -195,7 +201,7 @@ def main() -> None:
     columns: dict[str, Figures] = {}
     for kind, size, ttl, *_ in (f"{each}:".split(":") for each in options.fleets):
         title = {"bundle": "Gatehouse", "defaults": "Gatehouse with default flags", "open": "Gatehouse without users",
-                 "consul": "Consul"}[kind]
+                 "kept": "Gatehouse with keep-if-lost", "consul": "Consul"}[kind]
         column = columns[f"{title}, {int(size):,} hosts" + (f", TTL {ttl}" if ttl else "")] = {}
         with contextlib.ExitStack() as stack:
             fleet = (fleets.ConsulFleet(stack, int(size), consul) if kind == "consul" else

@@ -10,8 +10,10 @@ import ipaddress
 import json
 import pathlib
 import re
+import socket
 import subprocess
 import tempfile
+import threading
 import urllib.request
 
 from tests.bench import proxy_setups
@@ -27,11 +29,18 @@ def address(host: int) -> str:
     return str(ipaddress.ip_address("127.16.0.1") + host)
 
 
+def accept_all(listener: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        while True:
+            listener.accept()[0].close()
+
+
 class Fleet(abc.ABC):
     """The servers are running. The hosts are configured, but not started."""
 
     domain: str
     servers: list[cluster.Daemon]
+    keeps = False  # its services have keep-if-lost
 
     def __init__(self, stack: contextlib.ExitStack) -> None:
         self.home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-")))
@@ -68,7 +77,7 @@ class Fleet(abc.ABC):
 class GatehouseFleet(Fleet):
     """As docs/production.md and docs/hosts.md set it up.
 
-    The kind "defaults" removes the bundle's tuning, and "open" disables authentication.
+    The kind "defaults" removes the bundle's tuning, "open" disables authentication, and "kept" sets keep-if-lost.
     """
 
     domain = "web.cluster.local"
@@ -85,10 +94,15 @@ class GatehouseFleet(Fleet):
             self.site.shell("cluster/ctl auth disable")
         if kind == "defaults":
             config = re.sub(r"(?m)^(threads|connect-timeout|health-check-interval): .*", "", config)
+        self.keeps = kind == "kept"
+        if self.keeps:
+            application = stack.enter_context(socket.create_server(("", 80), backlog=4096))
+            threading.Thread(target=accept_all, args=(application,), daemon=True).start()
         for host in range(size):
             directory = self.home / str(host)
             directory.mkdir()
-            service = {"name": f"s{host // INSTANCES}.web", "instance": f"h{host}", "port": 80, "check": "none"}
+            service = {"name": f"s{host // INSTANCES}.web", "instance": f"h{host}", "port": 80, "check": "none",
+                       **({"keep-if-lost": "10m"} if self.keeps else {})}
             own = re.sub(r"127\.0\.0\.1:|0\.0\.0\.0:", f"{address(host)}:", config)
             (directory / "proxy.yaml").write_text(f"{own}services: {json.dumps([service])}\n")
             self.hosts.append(cluster.Daemon("proxy", [

@@ -121,9 +121,7 @@ class Drains(HostCase):
             before = self.host(unchecked("web", instance="old"), "--services-linger=3s", "--services-retention=0s")
             wait_for(lambda: "old_web" in self.listed(), "the record")
             before.stop()
-            after = self.host(unchecked("web", instance="new"))
-            wait_for(lambda after=after: "new" in self.service(after, "list")[1], "the proxy to know its address")
-            self.assertEqual(self.service(after, "drain", what)[0], 0)
+            self.assertEqual(self.service(self.host(unchecked("web", instance="new")), "drain", what)[0], 0)
             self.assertEqual(self.admin("get --prefix /skydns/"), "")
 
     def test_a_drain_survives_a_new_host_name(self):

@@ -117,6 +117,18 @@ def resolved(member: Guest, host: Guest) -> None:
     host.wait_for("getent ahostsv4 other.example.com | grep -F 192.0.2.1")
 
 
+def nginx_by_name(member: Guest, host: Guest) -> None:
+    """nginx exits if the name does not resolve when it starts."""
+    host.write("/etc/nginx/conf.d/by-name.conf", "server { listen 81; location / { proxy_pass http://web.cluster.local:8080; } }\n")
+    member.run(f"{CTL} put /skydns/local/cluster/web/static", f'{{"host": "{host.address}"}}'.encode())
+    host.run("systemctl enable nginx")
+    host.reboot()
+    host.expect("systemctl is-system-running --wait; systemctl is-active nginx", "running\nactive")
+    host.wait_for(f"curl -fsS 127.0.0.1:81 | grep -F {host.address}")
+    host.run("systemctl disable --now nginx; rm /etc/nginx/conf.d/by-name.conf")
+    member.run(f"{CTL} del /skydns/local/cluster/web/static")
+
+
 def containers(member: Guest, host: Guest) -> None:
     host.run("""mkdir image; cp /bin/busybox image; echo container >image/healthz
         tar -cC image . | docker import -c 'CMD ["/busybox", "httpd", "-f", "-p", "8080"]' - web""")
@@ -143,5 +155,5 @@ def remove(_member: Guest, host: Guest) -> None:
     host.expect("find /etc/gatehouse /etc/default /var/lib -maxdepth 2 -type f -path '*gatehouse*'", "/etc/gatehouse/services.d/web.yaml")
 
 
-STEPS = (install, deployment_user, restart_of_the_proxy, reboot, draining_unit, load_balancers, resolved, containers, reboot_in_an_outage,
-         remove)
+STEPS = (install, deployment_user, restart_of_the_proxy, reboot, draining_unit, load_balancers, resolved, nginx_by_name, containers,
+         reboot_in_an_outage, remove)

@@ -15,7 +15,7 @@ REST = "conformance/rest-1 conformance/member-rest-* e2e/rest_* e2e/watch_get e2
 STORE = "conformance/member-grpc-* conformance/member-random-* conformance/odd-values sim/seeds"
 FILES = "crash/files crash/kill-short cluster/released cluster/salvage conformance/old-data sim/raft-seeds"
 CLUSTER = "sim/*seeds sim/*replay cluster/failover cluster/mixed cluster/snapshot crash/cluster-five"
-SERVICES = "e2e/local_services e2e/lost_services e2e/service_checks e2e/fleet"
+SERVICES = "e2e/local_services e2e/lost_services e2e/service_checks e2e/fleet e2e/host_trouble"
 TOOL = "ctl/differential-member e2e/tutorial"
 BUILD = f"{SMOKE} hardening version readme runner/tools"
 
@@ -95,6 +95,7 @@ ROWS = {
     "proxy/agent/templates": "e2e/template* e2e/discovery_consumers sim/seeds",
     "proxy/discovery": "e2e/in_place e2e/wrong_cluster",
     "proxy/dns": "e2e/dns* e2e/discovery_consumers sim/seeds",
+    "proxy/kept": "test_proxy_agent e2e/host_trouble",
     "proxy/identity": "e2e/certificate_users e2e/certificate_waits e2e/auth_callers e2e/credentials",
     "proxy/key_space": f"{REQUEST_PATH} e2e/namespace e2e/routes e2e/deep_requests e2e/proxy_large_events",
     "proxy/layer4": "e2e/gateway",

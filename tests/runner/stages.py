@@ -47,7 +47,7 @@ STAGES = {
         r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/.*", r"crash/files",
         r"conformance/(rest-1|(member|mirror)-grpc-etcd-3\.4)",
         r"e2e/(client_memory|heavy_requests|greedy_readers|large_delete|large_responses|broken_responses|proxy_large_events)",
-        r"e2e/(fragmented_heap|setup|setup_groups|fleet|certificate_waits|mirror_auth|auth_changes.*|auth_callers|impaired_members)",
+        r"e2e/(fragmented_heap|setup|setup_groups|fleet|host_trouble|certificate_waits|mirror_auth|auth_changes.*|auth_callers|impaired_members)",
         r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
     ), needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
     "etcd": Stage("comparisons with etcd 3.7", (

@@ -11,7 +11,9 @@ from tests.ui.ui_case import HOSTILE, UiCase, enable_auth, main, port_of, post, 
 
 
 def rows(page: browser.Page) -> list[list[str]]:
-    return page.page.evaluate("[...document.querySelectorAll('#hosts tr')].map(row => [...row.cells].map(cell => cell.textContent))")
+    """Without the time and the reason."""
+    return [row[:-2] for row in page.page.evaluate(
+        "[...document.querySelectorAll('#hosts tr')].map(row => [...row.cells].map(cell => cell.textContent))")]
 
 
 def put_host(port: int, host_id: str, alive: bool = True, **record: object) -> None:
@@ -45,6 +47,8 @@ class Hosts(UiCase):
                     ["fd00::1", "healthy", "fd00::1", "–", "–", "1 of 1", "db.cluster.local"]]
         wait_for(lambda: sorted(rows(page)) == sorted(expected), "the six hosts")
         self.assertEqual(rows(page)[:2], expected[:2])
+        self.assertEqual(page.texts("#hosts td:nth-child(9)")[:3], ["It stopped renewing its lease", "drained by an operator", "–"])
+        self.assertRegex(page.texts("#hosts td:nth-child(8)")[1], r"\d\d:\d\d:\d\d")
         for scheme in ("dark", "light"):
             page.page.emulate_media(color_scheme=scheme)
             self.keep_screenshot(page, f"fleet-{scheme}")
@@ -79,12 +83,12 @@ class Hosts(UiCase):
     def test_records_stay_text(self) -> None:
         port = port_of(self.members().members[0])
         odd = f"{HOSTILE}&address=#\u202e{'x' * 300}"
-        put_host(port, "odd", host_name=odd, address=odd, group=odd, release=odd, instances={"__proto__/a": {}})
-        put_host(port, "types", host_name=None, address=[], group="constructor", release={}, instances=7)
+        put_host(port, f"{HOSTILE.replace('/', '')}:odd", host_name=odd, address=odd, group=odd, release=odd, instances={"__proto__/a": {}})
+        put_host(port, "constructor:types", host_name=None, address=[], group="constructor", release={}, instances=7)
         page = self.open(port, "/ui/services?by=host")
         page.wait_for_text("#host-count", "2")
         shown = odd.replace("\u202e", r"\u{202e}")
-        self.assertEqual(rows(page), [[shown, "failing", shown, shown, shown, "0 of 1", "__proto__ (unregistered)"],
+        self.assertEqual(rows(page), [[shown, "failing", shown, HOSTILE.replace("/", ""), shown, "0 of 1", "__proto__ (unregistered)"],
                                       ["(none)", "healthy", "–", "constructor", "–", "–", "–"]])
         page.page.click("#hosts a")
         self.assertEqual(page.texts("#instances td:first-child"), ["a"])

@@ -1,5 +1,7 @@
 #include "proxy/agent/checks/check.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <string_view>
 #include <utility>
@@ -69,6 +71,7 @@ httpio::OneRequest::Content check_request(const CheckOptions& options, const std
   for (const auto& [name, value] : options.headers) {
     if (name != "host") request.headers.add(name, value);
   }
+  if (!request.headers.get("accept")) request.headers.add("accept", "*/*");
   return request;
 }
 
@@ -140,10 +143,27 @@ class GrpcCheck final : public Check {
   std::unique_ptr<rpc::ClientCall> call_;
 };
 
+// Whether this process cannot see those of other users, as under systemd's ProtectProc.
+bool is_sandboxed() {
+  static const bool sandboxed = ::access("/proc/self", F_OK) == 0 && ::access("/proc/1", F_OK) != 0;
+  return sandboxed;
+}
+
+Status explained(const Status& status) {
+  if (status.ok() || !is_sandboxed()) return status;
+  return Status(
+      status.code(),
+      status.message() + " (in the proxy's sandbox, which hides other processes, /home and /tmp)");
+}
+
 class ExecCheck final : public Check {
  public:
   ExecCheck(env::CommandRunner& commands, const CheckOptions& options, CheckDone done)
-      : command_(commands.run(options.command, options.timeout_ms, std::move(done))) {}
+      : command_(commands.run(options.command, options.timeout_ms,
+                              [done = std::move(done)](const Status& status) mutable {
+                                CheckDone last = std::move(done);
+                                last(explained(status));
+                              })) {}
 
  private:
   const std::unique_ptr<env::RunningCommand> command_;

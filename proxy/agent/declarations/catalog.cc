@@ -24,10 +24,13 @@ Catalog::Catalog(env::Executor& executor, Sources sources, std::string directory
 
 void Catalog::open(DeclaredFiles::OnChange on_change) {
   load();
-  files_.emplace(executor_, sources_, logger_, [this](Declared declared) {
-    from_files_ = std::move(declared);
-    if (on_change_) on_change_(all());
-  });
+  files_.emplace(
+      executor_, sources_, logger_,
+      [this](Declared declared) {
+        from_files_ = std::move(declared);
+        if (on_change_) on_change_(all());
+      },
+      directory_ + "-last-valid");
   if (const Status status = carry_drains_over(); !status.ok()) {
     LOG_ERROR(logger_, "cannot save the drains under this host's current name",
               {"error", status.message()});
@@ -117,8 +120,12 @@ Status Catalog::set_drained(const std::string& id, bool drained, const std::stri
   if (id != kWholeHost) {
     GATEHOUSE_RETURN_IF_ERROR(check_known(id));
     if (!drained && (leaving_ || drained_.contains(kWholeHost))) {
-      return Status(StatusCode::kFailedPrecondition,
-                    "the whole host is drained; first run gatehousectl service resume --host");
+      // A unit that drains its service when it stops cannot repeat this after the host's resume.
+      GATEHOUSE_RETURN_IF_ERROR(erase_drain(id));
+      on_change_(all());
+      return Status(
+          StatusCode::kFailedPrecondition,
+          "the whole host is drained; the service returns with gatehousectl service resume --host");
     }
   }
   GATEHOUSE_RETURN_IF_ERROR(drained ? store_drain(id, reason) : erase_drain(id));

@@ -8,6 +8,8 @@
 //   @host.drained               the reason why the whole host is drained
 //   default-instance            while there are drains: the host's label that their names use
 //
+// A directory beside it, whose name ends in "-last-valid", is that of last_valid.h.
+//
 // Of a file's service and an added one with the same id, the file's holds.
 //
 // Thread: that of the executor, which waits for the disk; the const functions on any.
@@ -55,7 +57,8 @@ class Catalog {
   Status remove(const std::string& id);
   // Removes it, unless it has been declared differently or drained since. Logs errors.
   void remove_expired(const Declaration& service);
-  // Also takes kWholeHost. While that is drained, resuming a service is a FailedPrecondition.
+  // Also takes kWholeHost. While that is drained, resuming a service ends only the service's own
+  // drain, and returns FailedPrecondition.
   Status set_drained(const std::string& id, bool drained, const std::string& reason = "");
   // Drains the whole host without storing that, as before a reboot. A resume also ends it.
   Status drain_until_restart(const std::string& reason);

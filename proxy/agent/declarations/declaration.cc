@@ -7,7 +7,8 @@
 
 #include "common/base/duration.h"
 #include "common/config/config.h"
-#include "common/env/whole_file.h"
+#include "etcd/services/live_record.h"
+#include "proxy/agent/declarations/record.h"
 #include "proxy/dns/name.h"
 
 namespace gatehouse::agent {
@@ -68,6 +69,13 @@ Status check_removal_time(const Value& value) {
   return invalid_argument("must be at least 1s, with a unit");
 }
 
+Status check_keep_time(const Value& value) {
+  const auto given = std::get<std::chrono::nanoseconds>(value);
+  const std::chrono::seconds longest(etcd::LiveRecord::kMaxKeepS);
+  if (given >= std::chrono::seconds(1) && given <= longest) return Status();
+  return invalid_argument("must be from 1s to 24h, with a unit");
+}
+
 std::vector<config::Option> service_fields() {
   std::vector<config::Option> fields = {
       {.name = "name", .type = Type::kString, .validate = service_name},
@@ -87,6 +95,7 @@ std::vector<config::Option> service_fields() {
       {.name = "tags", .type = Type::kList},
       {.name = "meta", .type = Type::kList, .validate = check_meta, .verbatim = true},
       {.name = "remove-after", .type = Type::kDuration, .validate = check_removal_time},
+      {.name = "keep-if-lost", .type = Type::kDuration, .validate = check_keep_time},
       {.name = "check",
        .type = Type::kEnum,
        .default_text = "tcp",
@@ -116,6 +125,13 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
   service.remove_after_ms = whole_ms(entry.duration("remove-after"));
   service.tags = entry.list("tags");
   service.meta = *parse_meta(entry.list("meta"));
+  service.keep_s = static_cast<uint32_t>(whole_ms(entry.duration("keep-if-lost")) / 1000);
+  if (service.keep_s != 0 && service.port == 0)
+    return invalid_argument("keep-if-lost needs a port");
+  etcd::LiveRecord record;
+  // With the longest address that a host can have.
+  const std::string value = record_value(service, "ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255");
+  GATEHOUSE_RETURN_IF_ERROR(etcd::read_live_record(value, record).with_context(service.name));
   Result<std::vector<CheckOptions>> checks = checks_of(entry, of_root);
   if (!checks.ok()) return checks.status();
   service.checks = *std::move(checks);
@@ -167,16 +183,22 @@ Result<DeclaredFile> read_declarations(const std::string& path, const std::strin
                                        bool has_options, bool dry_run) {
   const Result<env::WholeFile> read = env::read_whole_file(path, config::kMaxConfigFileBytes);
   if (!read.ok()) return read.status();
+  return parse_declarations(path, *read, host_name, has_options, dry_run);
+}
+
+Result<DeclaredFile> parse_declarations(const std::string& path, const env::WholeFile& contents,
+                                        const std::string& host_name, bool has_options,
+                                        bool dry_run) {
   const Result<config::Listed> services = config::load_items(
       {.items = {.key = "services", .options = service_fields(), .nested = {check_list()}},
        .keys_of_others = {"templates"}},
-      path, read->bytes);
+      path, contents.bytes);
   if (!services.ok()) return services.status();
   const Result<config::Listed> templates = config::load_items(
-      {.items = {.key = "templates", .options = template_fields()}}, path, read->bytes);
+      {.items = {.key = "templates", .options = template_fields()}}, path, contents.bytes);
   if (!templates.ok()) return templates.status();
 
-  const bool trusted = read->only_root_writes || dry_run;
+  const bool trusted = contents.only_root_writes || dry_run;
   const auto service = [&](const Settings& entry) -> Result<Declaration> {
     if (entry.is_set("remove-after")) {
       return invalid_argument("remove-after applies only to services that are added at run time");

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/env/whole_file.h"
 #include "proxy/agent/declarations/check_options.h"
 #include "proxy/agent/declarations/fields.h"
 #include "proxy/agent/declarations/template_declaration.h"
@@ -32,6 +33,7 @@ struct Declaration {
   std::string owner;  // the host's full name, if `instance` is a shortened form of it
   std::map<std::string, std::string> meta;
   uint64_t remove_after_ms = 0;  // of failing; 0: never. Only for services added at run time
+  uint32_t keep_s = 0;           // keep-if-lost
 
   // Unique on a host: "web1.db".
   std::string id() const { return instance + '.' + name; }
@@ -59,6 +61,10 @@ struct DeclaredFile {
 // and templates are mistakes unless only root can write to the file, or this is a dry run.
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
                                        bool has_options, bool dry_run = false);
+// The same for contents that have been read.
+Result<DeclaredFile> parse_declarations(const std::string& path, const env::WholeFile& contents,
+                                        const std::string& host_name, bool has_options,
+                                        bool dry_run);
 
 // One entry by itself, which may not have a command. `source` is what messages call the text.
 // A second document is an error, unless the text was `saved` by a release that ignored it.

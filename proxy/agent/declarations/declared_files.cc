@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "common/config/config.h"
 #include "common/tls/context.h"
 #include "proxy/dns/name.h"
 
@@ -14,7 +15,8 @@ namespace gatehouse::agent {
 namespace {
 
 // In the order in which the first of two entries for the same thing holds.
-std::vector<std::string> paths_of(const Sources& sources) {
+// `problem` is empty unless the directory exists and cannot be listed.
+std::vector<std::string> paths_of(const Sources& sources, std::string& problem) {
   std::vector<std::string> paths;
   std::error_code error;
   if (!sources.directory.empty()) {
@@ -28,6 +30,13 @@ std::vector<std::string> paths_of(const Sources& sources) {
       }
     }
   }
+  // Without permission to search the directory, the names are visible but the files are not.
+  if (!error && !paths.empty())
+    static_cast<void>(std::filesystem::symlink_status(paths.front(), error));
+  const bool unreadable = error && error != std::errc::no_such_file_or_directory;
+  problem =
+      unreadable ? "--services-dir: cannot read " + sources.directory + ": " + error.message() : "";
+  if (unreadable) paths.clear();
   std::sort(paths.begin(), paths.end());
   if (!sources.config_file.empty()) paths.insert(paths.begin(), sources.config_file);
   return paths;
@@ -73,8 +82,11 @@ Declared read_declared(const Sources& sources) {
   if (!sources.directory.empty() && !file_state(sources.directory).exists()) {
     mistakes.push_back("--services-dir: " + sources.directory + " does not exist");
   }
+  std::string problem;
+  const std::vector<std::string> paths = paths_of(sources, problem);
+  if (!problem.empty()) mistakes.push_back(problem);
   Union all;
-  for (const std::string& path : paths_of(sources)) {
+  for (const std::string& path : paths) {
     Result<DeclaredFile> file = read_file(path, sources);
     if (file.ok()) {
       std::move(file->mistakes.begin(), file->mistakes.end(), std::back_inserter(mistakes));
@@ -110,10 +122,11 @@ std::vector<std::string> find_mistakes(
 }
 
 DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger,
-                             OnChange on_change)
+                             OnChange on_change, std::string copies)
     : sources_(std::move(sources)),
       logger_(std::move(logger)),
       on_change_(std::move(on_change)),
+      last_valid_(std::move(copies)),
       timer_(executor, [this] { look(); }) {
   std::error_code error;
   if (!sources_.directory.empty()) {
@@ -122,11 +135,14 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
   if (error == std::errc::no_such_file_or_directory) {
     LOG_WARN(logger_, "--services-dir does not exist; it is read once it is created",
              {"directory", sources_.directory});
-  } else if (error) {
-    LOG_ERROR(logger_, "cannot read --services-dir", {"directory", sources_.directory},
-              {"error", error.message()});
   }
-  for (const std::string& path : paths_of(sources_)) {
+  std::vector<std::string> paths = scan();
+  for (const std::string& name : last_valid_.names()) {
+    const std::string path = (std::filesystem::path(sources_.directory) / name).string();
+    if (!directory_error_.empty()) paths.push_back(path);
+    if (std::ranges::count(paths, path) == 0) last_valid_.remove(name);
+  }
+  for (const std::string& path : paths) {
     File& file = files_[path];
     file.seen = file_state(path);
     read(path, file);
@@ -141,7 +157,9 @@ void DeclaredFiles::when_current(std::function<void()> next) {
 }
 
 bool DeclaredFiles::is_current() const {
-  const std::vector<std::string> listed = paths_of(sources_);
+  std::string problem;
+  const std::vector<std::string> listed = paths_of(sources_, problem);
+  if (!problem.empty()) return true;
   const std::set<std::string> paths(listed.begin(), listed.end());
   return paths.size() == files_.size() && std::ranges::all_of(files_, [&](const auto& file) {
            const FileState now = file_state(file.first);
@@ -149,12 +167,39 @@ bool DeclaredFiles::is_current() const {
          });
 }
 
+std::vector<std::string> DeclaredFiles::scan() {
+  std::string problem;
+  std::vector<std::string> paths = paths_of(sources_, problem);
+  if (std::exchange(directory_error_, problem) != problem && !problem.empty()) {
+    LOG_ERROR(logger_, "cannot read --services-dir; keeping its previous declarations",
+              {"directory", sources_.directory}, {"error", problem});
+  }
+  if (problem.empty()) return paths;
+  for (const auto& [path, file] : files_) {
+    if (path != sources_.config_file) paths.push_back(path);
+  }
+  return paths;
+}
+
 void DeclaredFiles::look() {
   timer_.arm(kLookMs);
-  const std::vector<std::string> paths = paths_of(sources_);
-  bool changed = std::erase_if(files_, [&](const auto& file) {
-                   return std::find(paths.begin(), paths.end(), file.first) == paths.end();
-                 }) > 0;
+  const std::string error_before = directory_error_;
+  const std::vector<std::string> paths = scan();
+  bool changed = directory_error_ != error_before;
+  // A renamed file is read at its second scan, so its old name stays for as long.
+  const bool has_new =
+      std::ranges::any_of(paths, [this](const auto& path) { return !files_.contains(path); });
+  for (auto file = files_.begin(); file != files_.end();) {
+    const bool missing = std::ranges::count(paths, file->first) == 0;
+    const bool missed_before = std::exchange(file->second.missing, missing);
+    if (!missing || (has_new && !missed_before)) {
+      ++file;
+      continue;
+    }
+    last_valid_.remove(file->first);
+    file = files_.erase(file);
+    changed = true;
+  }
   for (const std::string& path : paths) {
     File& file = files_[path];
     // Not while it is being written: only what has not changed since the last look.
@@ -177,7 +222,11 @@ void DeclaredFiles::look() {
 void DeclaredFiles::read(const std::string& path, File& file) {
   const bool first = file.content.entries.empty() && file.content.templates.empty();
   file.read = file.seen;
-  Result<DeclaredFile> found = read_file(path, sources_);
+  const bool has_options = path == sources_.config_file;
+  const Result<env::WholeFile> bytes = env::read_whole_file(path, config::kMaxConfigFileBytes);
+  Result<DeclaredFile> found = bytes.ok() ? parse_declarations(path, *bytes, sources_.host_name,
+                                                               has_options, sources_.dry_run)
+                                          : bytes.status();
   DeclaredFile content;
   if (found.ok()) {
     content = *std::move(found);
@@ -190,6 +239,14 @@ void DeclaredFiles::read(const std::string& path, File& file) {
                     : "a changed services file is invalid; keeping its previous declarations",
               {"error", mistake});
   }
+  if (!has_options && content.mistakes.empty()) {
+    if (const Status saved = last_valid_.save(path, *bytes); !saved.ok()) {
+      LOG_INFO_LIMITED(logger_, "cannot save a copy of a services file in --data-dir",
+                       {"error", saved.message()});
+    }
+  } else if (!has_options && first) {
+    add_last_valid(path, content);
+  }
   if (first || content.mistakes.empty()) {
     file.content = std::move(content);
   } else {
@@ -197,14 +254,34 @@ void DeclaredFiles::read(const std::string& path, File& file) {
   }
 }
 
+void DeclaredFiles::add_last_valid(const std::string& path, DeclaredFile& content) const {
+  const std::optional<env::WholeFile> copy = last_valid_.find(path);
+  if (!copy) return;
+  const Result<DeclaredFile> saved =
+      parse_declarations(path, *copy, sources_.host_name, /*has_options=*/false, sources_.dry_run);
+  if (!saved.ok()) return;
+  Union valid;
+  valid.add(content);
+  for (const DeclaredFile::Entry& entry : saved->entries) {
+    if (!valid.declared.places.contains(entry.service.id())) content.entries.push_back(entry);
+  }
+  for (const DeclaredFile::Template& entry : saved->templates) {
+    if (!valid.declared.places.contains(entry.file.destination)) content.templates.push_back(entry);
+  }
+  LOG_WARN(logger_, "keeping the declarations that a services file had when it was last valid",
+           {"file", path});
+}
+
 void DeclaredFiles::report() {
   Union all;
-  for (const std::string& path : paths_of(sources_)) {
-    const auto file = files_.find(path);
-    if (file == files_.end()) continue;
-    const DeclaredFile& content = file->second.content;
-    all.add(content);
-    for (const std::string& mistake : content.mistakes) all.declared.rejected.push_back(mistake);
+  if (!directory_error_.empty()) all.declared.rejected.push_back(directory_error_);
+  for (const bool has_options : {true, false}) {
+    for (const auto& [path, file] : files_) {
+      if ((path == sources_.config_file) != has_options) continue;
+      all.add(file.content);
+      for (const std::string& mistake : file.content.mistakes)
+        all.declared.rejected.push_back(mistake);
+    }
   }
   for (const std::string& mistake : all.mistakes) {
     all.declared.rejected.push_back(mistake);

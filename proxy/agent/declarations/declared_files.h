@@ -1,8 +1,9 @@
 // DeclaredFiles: the services and templates that the proxy's configuration file and the files of a
 // directory declare, read again when one of them has changed.
 //
-// At the start each entry stands for itself. Later a file with a mistake changes nothing: what it
-// declared before stays, as with the proxy's other options. Each mistake is a line in the log.
+// What cannot be read is not empty. A file with a mistake changes nothing, and neither does a
+// directory that cannot be listed. At the start, the valid entries of such a file apply, together
+// with the others that it had when it was last valid (last_valid.h). Each mistake is logged.
 //
 // Thread: that of the executor, which waits for the disk.
 #pragma once
@@ -17,6 +18,7 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "proxy/agent/declarations/declaration.h"
+#include "proxy/agent/declarations/last_valid.h"
 
 namespace gatehouse::agent {
 
@@ -64,7 +66,9 @@ class DeclaredFiles {
   using OnChange = std::function<void(Declared declared)>;
 
   // `on_change` comes from inside the constructor if there are any, then whenever there are others.
-  DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger, OnChange on_change);
+  // `copies` is the directory of LastValid.
+  DeclaredFiles(env::Executor& executor, Sources sources, log::Logger logger, OnChange on_change,
+                std::string copies = "");
 
   // Calls `next` once the files that were saved before this call have been reported: immediately if
   // none has changed, and otherwise within 2 * kLookMs, even if a file keeps changing. Callbacks
@@ -76,16 +80,22 @@ class DeclaredFiles {
     FileState seen;
     FileState read;
     DeclaredFile content;
+    bool missing = false;  // at the last scan
   };
 
   bool is_current() const;
+  // The files that exist, or those known so far if the directory cannot be listed.
+  std::vector<std::string> scan();
   void look();
   void read(const std::string& path, File& file);
+  void add_last_valid(const std::string& path, DeclaredFile& content) const;
   void report();
 
   const Sources sources_;
   const log::Logger logger_;
   const OnChange on_change_;
+  const LastValid last_valid_;
+  std::string directory_error_;
   std::map<std::string, File> files_;  // by path
   Declared reported_;
   // A change takes one scan to be noticed and another to be read.

@@ -55,6 +55,7 @@ std::string record_value(const Declaration& service, const std::string& address)
     json.field("Addr", net::Address{.host = address, .port = service.port}.to_string());
   }
   if (!service.owner.empty()) json.field("owner", service.owner);
+  if (service.keep_s != 0) json.field("keep", service.keep_s);
   return json.end_object().take();
 }
 

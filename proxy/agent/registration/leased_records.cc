@@ -93,6 +93,11 @@ std::string LeasedRecords::problem(const std::string& key) const {
   return "another host or client has overwritten " + key + "; set a unique instance name";
 }
 
+std::string LeasedRecords::value(const std::string& key) const {
+  if (records_.wanted.contains(key)) return records_.wanted.at(key).value;
+  return written(key) ? records_.known.at(key).value.value_or("") : "";
+}
+
 void LeasedRecords::reconcile() {
   audit_at_ms_ = 0;
   step();
@@ -104,8 +109,7 @@ void LeasedRecords::verify() {
 }
 
 bool LeasedRecords::verifying(const std::string& key) const {
-  return confirmed(key) && records_.wanted.contains(key) &&
-         (verifying_ || records_.known.at(key).value != records_.wanted.at(key).value);
+  return confirmed(key) && records_.wanted.contains(key) && (verifying_ || !current(key));
 }
 
 void LeasedRecords::step() {
@@ -125,7 +129,7 @@ void LeasedRecords::step() {
   if (records_.lease != 0) {
     if (audit()) return;
     verifying_ = false;
-    timer_.arm(renew_at_ms_ - now);
+    timer_.arm(std::min(renew_at_ms_, adopted_until_ms_) - now);
   } else if (!records_.wanted.empty()) {
     must_probe_ ? probe_permission() : grant();
   }
@@ -145,8 +149,9 @@ void LeasedRecords::grant() {
   const auto done = [this](const Status& status, const auto& granted) {
     if (!status.ok()) return on_failure("no lease was granted", status);
     records_.lease = granted.id();
+    granted_ttl_s_ = granted.ttl();
     audit_at_ms_ = executor_.now_ms() + 2 * ttl_ms();
-    renew_at_ms_ = executor_.now_ms() + ttl_ms() / 3;
+    renew_at_ms_ = executor_.now_ms() + ttl_ms() / options_.renewals_per_ttl;
     step();
   };
   caller_.call(client::kLeaseGrant, client::grant_request(options_.ttl_s), done);
@@ -156,8 +161,10 @@ void LeasedRecords::renew() {
   const auto done = [this](const Status& status, const auto& renewed) {
     // Only a member can tell that the lease has expired.
     if (!status.ok()) return on_failure("the lease was not kept alive", status);
-    if (renewed.ttl() <= 0) return on_lease_lost();
-    renew_at_ms_ = executor_.now_ms() + static_cast<uint64_t>(renewed.ttl()) * 1000 / 3;
+    if (granted_ttl_s_ == 0) granted_ttl_s_ = renewed.ttl();
+    if (renewed.ttl() <= 0 || renewed.ttl() > granted_ttl_s_) return on_lease_lost();
+    renew_at_ms_ = executor_.now_ms() +
+                   static_cast<uint64_t>(renewed.ttl()) * 1000 / options_.renewals_per_ttl;
     step();
   };
   caller_.call(client::kLeaseKeepAlive, client::keep_alive_request(records_.lease), done);
@@ -205,6 +212,7 @@ void LeasedRecords::on_rejected(const Write& write, const Status& why) {
     return step();
   }
   const std::string& key = write.records.front().first;
+  if (denied && observer_) executor_.post(lifetime_.guard([this, key] { observer_(key, false); }));
   const bool has_others = std::ranges::any_of(records_.wanted, [&](const auto& each) {
     return each.first != key && !records_.is_presence(each.first) && each.second.denial.empty();
   });
@@ -240,6 +248,7 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
     if (!std::exchange(refusal_, {}).empty()) retry_denied();
     failure_.clear();
     denied_writes_ = 0;
+    if (observer_) executor_.post(lifetime_.guard([this, key = key] { observer_(key, true); }));
     if (options_.optional) continue;
     LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
   }
@@ -280,24 +289,41 @@ void LeasedRecords::on_deleted(const Write& write, const Status& status) {
 }
 
 // Members check the permission for every key of a lease. If that for the "alive" key has been
-// revoked, the other records must move to a new lease before this one expires.
+// revoked, the other records must move to a new lease before this one expires. If the key is
+// readable but not on the lease, the denial is about the keys of whoever has taken the lease's ID.
 void LeasedRecords::check_presence_permission() {
+  const auto own = std::ranges::find_if(records_.known, [](const auto& each) {
+    return each.second.value && !each.second.overwritten;
+  });
   const auto alive = std::ranges::find_if(
       records_.known, [this](const auto& each) { return records_.is_presence(each.first); });
-  if (alive == records_.known.end()) return step();
-  const std::string& alive_key = alive->first;
+  if (alive == records_.known.end() && own == records_.known.end()) return step();
+  const auto& [key, known] = alive != records_.known.end() ? *alive : *own;
   etcdserverpb::TxnRequest request;
-  client::then_get(request, alive_key);
-  request.add_failure()->mutable_request_delete_range()->set_key(alive_key);  // checked, never run
-  caller_.call(client::kTxn, request, [this](const Status& status, const auto&) {
-    if (status.code() == StatusCode::kPermissionDenied) {
-      presence_->suspend(status, executor_.now_ms());
-      forget_lease();
-      retry_denied();
-      retry_at_ms_ = 0;
-    }
-    step();
-  });
+  client::then_get(request, key);
+  request.add_failure()->mutable_request_delete_range()->set_key(key);  // checked, never run
+  const bool presence = records_.is_presence(key);
+  const bool expected = known.value.has_value();
+  caller_.call(client::kTxn, request,
+               [this, presence, expected](const Status& status, const auto& read) {
+                 const bool denied = presence && status.code() == StatusCode::kPermissionDenied;
+                 const bool gone = expected && read.responses_size() == 1 &&
+                                   read.responses(0).response_range().kvs().empty();
+                 if (denied) presence_->suspend(status, executor_.now_ms());
+                 if (denied || gone) {
+                   forget_lease();
+                   retry_denied();
+                   retry_at_ms_ = 0;
+                 }
+                 step();
+               });
+}
+
+bool LeasedRecords::is_foreign(const google::protobuf::RepeatedPtrField<std::string>& keys) const {
+  const auto is_ours = [this](const std::string& key) { return written(key); };
+  const auto is_confirmed = [](const auto& each) { return each.second.value.has_value(); };
+  return !keys.empty() && std::ranges::none_of(keys, is_ours) &&
+         std::ranges::any_of(records_.known, is_confirmed);
 }
 
 // The next claim overwrites each holder's record, unless the key is given up first.
@@ -348,6 +374,7 @@ bool LeasedRecords::audit() {
       for (auto& [key, known] : records_.known) known.denied = false;
       return on_failure("the keys of the lease were not listed", status);
     }
+    if (is_foreign(lease.keys())) return on_lease_lost();
     if (lease.ttl() < 0) renew_at_ms_ = 0;  // the renewal decides whether it has ended
     // Whoever revoked the permission may have deleted the key. Otherwise the lease still lists it.
     std::erase_if(records_.known, [](const auto& each) { return each.second.denied; });
@@ -421,6 +448,7 @@ void LeasedRecords::on_lease_lost() {
 
 void LeasedRecords::forget_lease() {
   records_.lease = 0;
+  granted_ttl_s_ = 0;
   records_.known.clear();
   audited_key_.reset();
   count();
@@ -489,7 +517,7 @@ std::string LeasedRecords::save() const {
   return saved.str();
 }
 
-void LeasedRecords::adopt(const std::string& saved) {
+void LeasedRecords::adopt(const std::string& saved, int64_t limit_s) {
   std::istringstream words(saved);
   int64_t lease = 0;
   int64_t ttl_s = 0;
@@ -499,7 +527,7 @@ void LeasedRecords::adopt(const std::string& saved) {
     records_.known[key] = {.value = value.empty() ? std::nullopt : std::optional(value),
                            .adopted = true};
   }
-  adopted_until_ms_ = executor_.now_ms() + static_cast<uint64_t>(ttl_s) * 1000;
+  adopted_until_ms_ = executor_.now_ms() + static_cast<uint64_t>(std::min(ttl_s, limit_s)) * 1000;
   count();
   step();
 }

@@ -6,7 +6,8 @@
 // left alone, because two hosts with one name would otherwise overwrite each other forever.
 //
 // Failed calls are repeated every second. Members expire no lease while they have no leader, so
-// the keys stay meanwhile. An expired lease is replaced at once.
+// the keys stay meanwhile. An expired lease is replaced at once, and so is one whose ID another
+// client has taken since: it has another TTL, or none of our keys.
 //
 // A process that stops leaves its keys on a short lease, so that a restart goes unnoticed.
 //
@@ -20,10 +21,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/base/unique_function.h"
 #include "common/env/executor.h"
+#include "common/env/lifetime.h"
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
 #include "etcd/client/call.h"
@@ -42,6 +45,7 @@ class LeasedRecords {
     // For status records, which the proxy's role need not allow. After a denial the lease is
     // abandoned, and only reads are tried until one succeeds: a denied write is a Raft entry too.
     bool optional = false;
+    uint64_t renewals_per_ttl = 3;
 
     // How long keys can outlive their process. Members take up to two seconds to expire a lease.
     uint64_t lifetime_ms() const {
@@ -58,6 +62,16 @@ class LeasedRecords {
   // audits. It may erase() the key to leave it to its holder. `lingering`: the holder has stopped.
   using OnTaken = std::function<void(const std::string& value, bool lingering)>;
 
+  // `observer` is called, in a turn of its own, after the members have accepted or denied the
+  // write of a key.
+  void observe(std::function<void(const std::string& key, bool accepted)> observer) {
+    observer_ = std::move(observer);
+  }
+  // See Records::companion.
+  void set_companion(std::function<std::string(const std::string& key)> companion) {
+    records_.companion = std::move(companion);
+  }
+
   void set(const std::string& key, std::string value, OnTaken on_taken = nullptr);
   void erase(const std::string& key);
   // As erase(), and also where an earlier process has left the key behind with this very value,
@@ -69,6 +83,13 @@ class LeasedRecords {
   // Whether the members have acknowledged the last write of the key.
   bool confirmed(const std::string& key) const {
     return written(key) && records_.known.at(key).value;
+  }
+  // The wanted value, or else the one that the cluster is known to have, or else "".
+  std::string value(const std::string& key) const;
+  // Whether the members have acknowledged the wanted value.
+  bool current(const std::string& key) const {
+    return confirmed(key) && records_.wanted.contains(key) &&
+           records_.known.at(key).value == records_.wanted.at(key).value;
   }
   // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
   std::string problem(const std::string& key) const;
@@ -98,9 +119,9 @@ class LeasedRecords {
   // The lease and its keys, as text for another process. Empty if there is no lease.
   std::string save() const;
   // Before any other call. Continues what save() described, without a write, which a full cluster
-  // would refuse. Keys that are not set() within the TTL are deleted. Ignores a lease with another
-  // TTL.
-  void adopt(const std::string& saved);
+  // would refuse. Keys that are not set() within the TTL, or within `limit_s` if that is shorter,
+  // are deleted. Ignores a lease with another TTL.
+  void adopt(const std::string& saved, int64_t limit_s = INT64_MAX);
 
  private:
   // Does what is due next, if anything is.
@@ -124,6 +145,8 @@ class LeasedRecords {
   void forget_lease();
   void on_failure(std::string_view what, const Status& why);
   void check_presence_permission();
+  // Whether a lease with these keys belongs to another client.
+  bool is_foreign(const google::protobuf::RepeatedPtrField<std::string>& keys) const;
   void count();
   // Then revokes the lease, unless there was an `error`: the keys then stay until it expires.
   void send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error = {});
@@ -138,6 +161,8 @@ class LeasedRecords {
   client::SerialCaller caller_;
   Records records_{.presence = presence_};
   std::map<std::string, OnTaken> on_taken_;  // for the claimed keys
+  std::function<void(const std::string&, bool)> observer_;
+  int64_t granted_ttl_s_ = 0;            // 0: unknown
   std::string refusal_;                  // why the members deny our calls; empty if they do not
   std::string failure_;                  // the last error, until a write or an audit succeeds
   bool must_probe_;                      // optional records: no read has shown permission yet
@@ -152,6 +177,7 @@ class LeasedRecords {
   std::optional<std::string> audited_key_;  // while keys are read back: the last one so far
   env::Timer timer_;
   std::optional<UniqueFunction<void()>> withdrawn_;  // who waits for the withdrawal
+  env::Lifetime lifetime_;
 };
 
 }  // namespace gatehouse::agent

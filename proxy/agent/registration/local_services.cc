@@ -5,6 +5,7 @@
 #include <sstream>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/version.h"
 #include "common/codec/crc32c.h"
 #include "etcd/client/requests.h"
@@ -19,6 +20,7 @@ namespace {
 // In the state that is handed over. An older release takes them for checks that it does not have.
 constexpr char kRecordsEntry[] = "lease of records";
 constexpr char kStatusesEntry[] = "lease of statuses";
+constexpr std::string_view kMarkersEntry = "lease of markers ";  // and their time
 
 std::string id_prefix(const std::string& group) { return group.empty() ? "" : group + ':'; }
 
@@ -38,13 +40,19 @@ LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, 
           executor, members,
           {.ttl_s = options_.lease.ttl_s, .linger_s = options_.lease.linger_s, .optional = true},
           metrics.unavailable, logger) {
+  records_.observe(std::bind_front(&LocalServices::on_written, this));
+  records_.set_companion([this](const std::string& record) {
+    const bool marked = record.starts_with(keys_.records()) && markers_.written(record);
+    return marked ? keys_.marker_key(record) : "";
+  });
   if (options_.always_observe) observe_hosts();
+  if (!options_.tracks_lost_hosts) retry_presence();
 }
 
 LocalServices::~LocalServices() = default;
 
 void LocalServices::observe_hosts() {
-  if (lost_hosts_ || options_.retention_s == 0) return;
+  if (lost_hosts_ || options_.retention_s == 0 || !options_.tracks_lost_hosts) return;
   const auto ttl_ms = static_cast<uint64_t>(options_.lease.ttl_s) * 1000;
   // A denied write costs a Raft entry, so it is repeated only while reads are allowed.
   lost_hosts_ = std::make_unique<LostHosts>(
@@ -52,6 +60,11 @@ void LocalServices::observe_hosts() {
       LostHosts::Options{keys_, options_.domain, ttl_ms, id_prefix(options_.group),
                          [this] { return failing_services(); }},
       context_.metrics, context_.logger, [this] { presence_->retry(context_.executor.now_ms()); });
+}
+
+void LocalServices::retry_presence() {
+  presence_->retry(context_.executor.now_ms());
+  presence_timer_.arm(static_cast<uint64_t>(options_.lease.ttl_s) * 1000);
 }
 
 void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
@@ -78,7 +91,7 @@ void LocalServices::update() {
       ++instance;
       continue;
     }
-    records_.erase(key_in_use(instance->first));
+    erase_record(key_in_use(instance->first));
     statuses_.erase(status_key(instance->first));
     moved_.erase(instance->first);
     judged_.erase(instance->first);
@@ -135,6 +148,7 @@ bool LocalServices::inspect_leftover(const mvccpb::KeyValue& record) {
   });
   if (!records_.is_own_lease(record.lease())) return leads_here;
   if (!leads_here && !whole_host && declared == instances_.end()) return false;
+  markers_.erase_inherited(record.key(), record.value(), live.keep_s);
   records_.erase_inherited(record.key(), record.value());
   return true;
 }
@@ -148,8 +162,12 @@ const std::string* LocalServices::drain_of(const Declaration& service) const {
 void LocalServices::erase_inherited(const std::string& key) {
   const Instance& instance = *instances_.at(key);
   const std::string value = record_value(instance.service(), instance.host());
+  const uint32_t keep_s = instance.service().keep_s;
+  markers_.erase_inherited(key, value, keep_s);
+  markers_.erase_inherited(clone_key(key), value, keep_s);
   records_.erase_inherited(key, value);
   if (instance.service().owner.empty()) return;
+  markers_.erase_inherited(qualified_key(instance.service()), value, keep_s);
   records_.erase_inherited(qualified_key(instance.service()), value);
 }
 
@@ -182,6 +200,7 @@ etcd::HostRecord LocalServices::host_record() const {
   for (const auto& [key, instance] : instances_) {
     etcd::ServiceInstance& listed = host.instances[path(key)] =
         instance->summary(/*verdicts=*/false);
+    if (!options_.group.empty() && refused_.contains(key_in_use(key))) listed.state = "refused";
     if (instance->drained()) listed.state = "drained";
   }
   return host;
@@ -214,28 +233,58 @@ void LocalServices::publish(const std::string& key) {
   if (instance.drained() || instance.state() == Health::State::kUnhealthy) {
     // A process that crashed has left its record, which would stay in rotation until it expires.
     if (judged_.insert(key).second && !instance.drained()) erase_inherited(key);
-    records_.erase(key_in_use(key));
-    etcd::ServiceInstance status = instance.summary(/*verdicts=*/true);
-    status.state = "failing";
-    status.reason = instance.reason();
-    if (instance.drained()) {
-      const std::string& reason = *drain_of(instance.service());
-      status.state = "drained";
-      status.reason = reason.empty() ? "drained by an operator" : reason;
-    }
-    statuses_.set(status_key(key), etcd::service_status_value(status));
+    erase_record(key_in_use(key));
+    publish_status(key);
   } else if (instance.state() == Health::State::kHealthy) {
     judged_.insert(key);
     LeasedRecords::OnTaken taken;
-    const bool named_after_host = !instance.service().owner.empty() ||
-                                  instance.service().instance == host_label(options_.host_name);
-    if (named_after_host && !moved_.contains(key)) {
-      taken = std::bind_front(&LocalServices::on_taken, this, key);
-    }
+    if (!moved_.contains(key)) taken = std::bind_front(&LocalServices::on_taken, this, key);
     records_.set(key_in_use(key), record_value(instance.service(), instance.host()),
                  std::move(taken));
+    mark(key_in_use(key), instance);
     statuses_.erase(status_key(key));
   }
+}
+
+void LocalServices::publish_status(const std::string& key) {
+  const Instance& instance = *instances_.at(key);
+  etcd::ServiceInstance status = instance.summary(/*verdicts=*/true);
+  status.state = "failing";
+  status.reason = instance.reason();
+  if (instance.drained()) {
+    const std::string& reason = *drain_of(instance.service());
+    status.state = "drained";
+    status.reason = reason.empty() ? "drained by an operator" : reason;
+  }
+  const auto before = etcd::parse_status_record(statuses_.value(status_key(key)));
+  status.since = before && before->state == status.state ? before->since : etcd::utc_now();
+  statuses_.set(status_key(key), etcd::service_status_value(status));
+}
+
+// The marker follows the record, whose key may turn out to belong to another host.
+void LocalServices::mark(const std::string& record, const Instance& instance) {
+  if (instance.service().keep_s == 0) return markers_.erase(record);
+  if (records_.current(record))
+    markers_.set(record, records_.value(record), instance.service().keep_s);
+}
+
+void LocalServices::erase_record(const std::string& record) {
+  markers_.erase(record);
+  records_.erase(record);
+  refused_.erase(record);
+}
+
+void LocalServices::on_written(const std::string& record, bool accepted) {
+  if (withdrawn_) return;
+  auto instance = instances_.find(record);
+  if (instance == instances_.end()) {
+    const auto moved =
+        std::ranges::find_if(moved_, [&](const auto& each) { return each.second == record; });
+    if (moved == moved_.end()) return;
+    instance = instances_.find(moved->first);
+  }
+  if (accepted) mark(record, *instance->second);
+  if (accepted ? refused_.erase(record) > 0 : refused_.insert(record).second) publish_host();
 }
 
 std::string LocalServices::status_key(const std::string& key) const {
@@ -266,7 +315,7 @@ void LocalServices::on_taken(const std::string& key, const std::string& value, b
   } else {
     return;
   }
-  records_.erase(key);
+  erase_record(key);
   publish(key);
   publish_host();
 }
@@ -287,7 +336,7 @@ void LocalServices::reclaim_names() {
       }
       const std::string former = moved_.extract(key).mapped();
       publish(key);
-      records_.erase(former);
+      erase_record(former);
       publish_host();
     }
     reclaim_names();
@@ -320,12 +369,14 @@ void LocalServices::withdraw(UniqueFunction<void()> done) {
   withdrawn_ = true;
   lost_hosts_.reset();
   struct Pending {
-    int left;
+    size_t left;
     UniqueFunction<void()> done;
   };
-  const auto finish = [pending = std::make_shared<Pending>(Pending{2, std::move(done)})] {
+  const size_t leases = 2 + markers_.leases().size();
+  const auto finish = [pending = std::make_shared<Pending>(Pending{leases, std::move(done)})] {
     if (--pending->left == 0) pending->done();
   };
+  for (auto& [keep_s, lease] : markers_.leases()) lease.withdraw(finish);
   records_.withdraw(finish);
   statuses_.withdraw(finish);
 }
@@ -333,6 +384,7 @@ void LocalServices::withdraw(UniqueFunction<void()> done) {
 void LocalServices::reconcile() {
   records_.reconcile();
   statuses_.reconcile();
+  for (auto& [keep_s, lease] : markers_.leases()) lease.reconcile();
 }
 
 // One line for each check: its key and its failure, both quoted. A passing check has "".
@@ -343,6 +395,11 @@ std::string LocalServices::hand_over() {
   std::ostringstream state;
   state << std::quoted(kRecordsEntry) << ' ' << std::quoted(records_.save()) << '\n';
   state << std::quoted(kStatusesEntry) << ' ' << std::quoted(statuses_.save()) << '\n';
+  for (auto& [keep_s, lease] : markers_.leases()) {
+    state << std::quoted(std::string(kMarkersEntry) + std::to_string(keep_s)) << ' '
+          << std::quoted(lease.save()) << '\n';
+    lease.abandon();
+  }
   records_.abandon();
   statuses_.abandon();
   Verdicts verdicts = inherited_;
@@ -360,6 +417,9 @@ void LocalServices::take_over(const std::string& state) {
       records_.adopt(text);
     } else if (key == kStatusesEntry) {
       statuses_.adopt(text);
+    } else if (key.starts_with(kMarkersEntry)) {
+      const auto keep_s = ascii::parse_integer<uint32_t>(key.substr(kMarkersEntry.size()));
+      if (keep_s) markers_.lease_for(*keep_s).adopt(text, options_.lease.ttl_s);
     } else {
       inherited_[key] = text.empty() ? Status() : unavailable(text);
     }
@@ -374,16 +434,34 @@ std::vector<Declaration> LocalServices::expired() const {
   return services;
 }
 
+void LocalServices::describe_name(debug::Part& part, const Declaration& service) const {
+  const std::string key = record_key(options_.prefix, options_.domain, service);
+  part.add("name", etcd::InstanceId::of_path(keys_.path(key, "")).service)
+      .add("ttl", service.ttl_s);
+}
+
 void LocalServices::describe(debug::Part& part) const {
   part.lift_limit();
+  // Until the host's address is known, a record from before a restart cannot be removed.
+  for (const auto& [key, service] : declared_) {
+    if (instances_.contains(key) || !part.item()) continue;
+    const bool drained = drain_of(service) != nullptr;
+    part.add("service", service.name).add("instance", service.instance).add("address", "");
+    part.add("state", "unknown").add("drained", drained).add("for_ms", 0);
+    part.add("last_check", "waiting for this host's address; see --services-address");
+    part.add("registered", drained);
+    describe_name(part, service);
+  }
   for (const auto& [key, instance] : instances_) {
     instance->describe(part);
     const std::string problem = records_.problem(key_in_use(key));
     // A drain waits until the record is certainly gone, and a resume until it is certainly there.
     const std::string& record = key_in_use(key);
     const bool registered = instance->drained()
-                                ? records_.written(record) || records_.inherited(record)
+                                ? records_.written(record) || records_.inherited(record) ||
+                                      markers_.written(record) || markers_.inherited(record)
                                 : records_.confirmed(record);
+    describe_name(part, instance->service());
     part.add("registered", registered && problem.empty());
     if (records_.verifying(record)) part.add("verifying", true);
     if (records_.overdue()) {
@@ -396,6 +474,10 @@ void LocalServices::describe(debug::Part& part) const {
     if (!problem.empty()) part.add("error", problem);
     const std::string unpublished = statuses_.problem(status_key(key));
     if (!unpublished.empty()) part.add("status_error", status_key(key) + ": " + unpublished);
+    if (const std::string unmarked = markers_.problem(record);
+        !unmarked.empty() && unpublished.empty()) {
+      part.add("status_error", keys_.marker_key(record) + ": " + unmarked);
+    }
     if (moved_.contains(key)) part.add("key", key_in_use(key));
     if (instance->drained()) part.add("leftovers", leftovers_.may_remain());
   }

@@ -7,6 +7,9 @@
 //
 // A host record lists all declared services. It outlives the leases, and then shows what was lost.
 //
+// Every record is claimed. If a running host at another address holds its key, the instance takes
+// a longer name instead.
+//
 // A service that nobody has checked yet leaves the cluster as it is: its record may be there from
 // before this process.
 //
@@ -31,6 +34,7 @@
 #include "proxy/agent/checks/instance.h"
 #include "proxy/agent/declarations/declared_files.h"
 #include "proxy/agent/metrics.h"
+#include "proxy/agent/registration/keep_markers.h"
 #include "proxy/agent/registration/leased_records.h"
 #include "proxy/agent/registration/leftovers.h"
 
@@ -49,6 +53,7 @@ class LocalServices {
     std::string host_name;
     std::string installation;     // distinguishes the proxies of one host, and survives restarts
     bool always_observe = false;  // look for lost hosts even while no service is declared
+    bool tracks_lost_hosts = true;
     std::string group;
     std::optional<net::Address> metrics_address;  // as it is bound
   };
@@ -92,6 +97,12 @@ class LocalServices {
   etcd::HostRecord host_record() const;
   std::set<std::string> failing_services() const;
   void observe_hosts();
+  void retry_presence();
+  void publish_status(const std::string& key);
+  void on_written(const std::string& record, bool accepted);
+  // Both take the key in use.
+  void mark(const std::string& record, const Instance& instance);
+  void erase_record(const std::string& record);
   void erase_inherited(const std::string& key);
   void search_leftovers();
   bool inspect_leftover(const mvccpb::KeyValue& record);
@@ -101,6 +112,7 @@ class LocalServices {
   std::string status_key(const std::string& key) const;
   void on_taken(const std::string& key, const std::string& value, bool lingering);
   void reclaim_names();
+  void describe_name(debug::Part& part, const Declaration& service) const;
   std::string clone_key(const std::string& key) const;
   std::string qualified_key(const Declaration& service) const;
   const std::string& key_in_use(const std::string& key) const;
@@ -115,6 +127,7 @@ class LocalServices {
   Verdicts inherited_;
   // Keys held by another host with the same name, and the keys used in their place.
   std::map<std::string, std::string> moved_;
+  std::set<std::string> refused_;  // keys in use that the members have not let this host write
   bool withdrawn_ = false;
   std::set<std::string> judged_;  // keys that this process has published as healthy or not
   rpc::CallTarget& members_;
@@ -125,10 +138,12 @@ class LocalServices {
   uint64_t host_due_ms_ = 0;
   env::Timer host_timer_{context_.executor, [this] { publish_host(); }};
   std::unique_ptr<LostHosts> lost_hosts_;
+  env::Timer presence_timer_{context_.executor, [this] { retry_presence(); }};
   // The holder of a key may be this host's crashed process, under an earlier address.
   std::set<std::string> reclaimable_;
   env::Timer reclaim_timer_{context_.executor, [this] { reclaim_names(); }};
   client::SerialCaller reclaim_caller_{context_.executor, members_, /*timeout_ms=*/5000};
+  KeepMarkers markers_{context_.executor, members_, keys_, options_.lease.ttl_s, context_.logger};
   LeasedRecords records_;
   LeasedRecords statuses_;
   Leftovers leftovers_{context_.executor, members_, options_.lease.lifetime_ms(),

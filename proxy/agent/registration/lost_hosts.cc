@@ -1,8 +1,6 @@
 #include "proxy/agent/registration/lost_hosts.h"
 
 #include <algorithm>
-#include <chrono>
-#include <ctime>
 #include <set>
 #include <utility>
 
@@ -37,13 +35,6 @@ void replace_series(const metrics::Family<metrics::Gauge>& family,
   }
   for (const auto& [label, count] : counts) family.with({label}).set(count);
   exported = std::move(counts);
-}
-
-std::string utc_now() {
-  const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  std::tm fields{};
-  char text[sizeof("2006-01-02T15:04:05Z")];
-  return {text, std::strftime(text, sizeof(text), "%FT%TZ", gmtime_r(&now, &fields))};
 }
 
 }  // namespace
@@ -132,7 +123,8 @@ void LostHosts::read_next() {
   caller_.call(client::kTxn, request, [this](const Status& status, const TxnResponse& txn) {
     if (!status.ok()) return finish_round();
     const auto& pairs = range_at(txn, 0).kvs();
-    const auto record = pairs.empty() ? std::nullopt : etcd::parse_host_record(pairs[0].value());
+    const auto record =
+        pairs.empty() ? std::nullopt : etcd::parse_host_record(pairs[0].key(), pairs[0].value());
     if (!record) return read_next();
     current_ = {pairs[0], *record};
     current_.stored.clear_value();
@@ -184,7 +176,7 @@ void LostHosts::grant_and_write() {
   if (current_.record.lost_at.empty()) {
     // The first sighting counts, even if the members refused the write then.
     const bool seen = host.stored.mod_revision() == current_.stored.mod_revision();
-    current_.record.lost_at = seen ? host.record.lost_at : utc_now();
+    current_.record.lost_at = seen ? host.record.lost_at : etcd::utc_now();
   }
   const bool same_loss = host.noticed_ms != 0 && host.record.lost_at == current_.record.lost_at;
   current_.noticed_ms = same_loss ? host.noticed_ms : executor_.now_ms();

@@ -8,8 +8,9 @@
 //   count the keys ──> list them, if a host is missing ──> for each changed record:
 //                                                          read ──> check its instances ──> write
 //
-// Every proxy does this independently, and the writes are conditional. The more hosts there are,
-// the less often each one polls. A watch would instead send each host's restart to all the others.
+// Every proxy with --services-track-lost-hosts does this independently, and the writes are
+// conditional. The more hosts there are, the less often each one polls. A watch would instead send
+// each host's restart to all the others.
 //
 // Thread: the executor's.
 #pragma once

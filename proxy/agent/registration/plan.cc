@@ -43,6 +43,8 @@ TxnRequest deletion_of(const Records& records, const std::string& key, int64_t l
   client::if_on_lease(request, key, lease);
   client::then_delete(request, key);
   if (records.is_presence(key)) records.presence->add_delete(request, key);
+  const std::string companion = records.companion ? records.companion(key) : "";
+  if (!companion.empty()) client::then_delete(request, companion);
   return request;
 }
 

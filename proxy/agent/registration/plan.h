@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -50,6 +51,9 @@ struct Records {
   const HostPresence* presence = nullptr;        // extends the writes of its key
   bool delete_alone = false;                     // a batch of deletions was denied
   int max_operations = kMaxOperations;           // halved when the members find a batch too large
+
+  // Returns a key that must be deleted together with the given one, or "". May be null.
+  std::function<std::string(const std::string& key)> companion;
 
   bool is_presence(const std::string& key) const {
     return presence != nullptr && presence->is_alive_key(key);

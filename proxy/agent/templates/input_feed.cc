@@ -14,7 +14,13 @@ InputFeed::InputFeed(upstream::Upstream& upstream, Options options,
       declared_(std::move(declared)),
       on_inputs_(std::move(on_inputs)),
       prefixes_(upstream, wanted_copies(saved),
-                [this](const PrefixSet::Copies& copies) { send(copies); }) {}
+                [this](const PrefixSet::Copies& copies) { on_copies(copies); }) {
+  for (const TemplateDeclaration& each : declared_) {
+    for (const std::string& name : each.services) service_prefixes_.insert(prefix_of_service(name));
+  }
+  if (options_.kept == nullptr || service_prefixes_.empty()) return;
+  kept_.emplace(*options_.kept, std::bind_front(&InputFeed::is_live, this), [this] { send(); });
+}
 
 std::string InputFeed::prefix_of_service(const std::string& name) const {
   return agent::service_key(options_.service_prefix, options_.service_domain,
@@ -46,13 +52,12 @@ PrefixSet::Copies InputFeed::wanted_copies(const Sightings& saved) const {
   return copies;
 }
 
-Input InputFeed::input_of(const TemplateDeclaration& declared,
-                          const PrefixSet::Copies& copies) const {
+Input InputFeed::input_of(const TemplateDeclaration& declared) const {
   Input input{.tags = declared.tags,
               .host_name = options_.host_name,
               .host_address = options_.host_address};
   for (const std::string& prefix : prefixes_of(declared)) {
-    const PrefixSet::Copy& copy = copies.at(prefix);
+    const PrefixSet::Copy& copy = copies_.at(prefix);
     if (!copy.refusal.ok()) return {.error = copy.refusal};
     if (copy.sighting) input.sightings[prefix] = *copy.sighting;
     if (copy.directories) input.sightings.merge(Sightings(*copy.directories));
@@ -60,32 +65,68 @@ Input InputFeed::input_of(const TemplateDeclaration& declared,
   }
   const bool layered = std::set(declared.keys.begin(), declared.keys.end()).size() > 1;
   for (const std::string& prefix : declared.keys) {
-    input.add_keys(prefix, copies.at(options_.key_namespace + prefix).values, layered,
+    input.add_keys(prefix, copies_.at(options_.key_namespace + prefix).values, layered,
                    declared.raw_prefixes);
   }
   for (const std::string& prefix : declared.keys) {
-    input.note_exclusions(prefix, copies.at(options_.key_namespace + prefix).values);
+    input.note_exclusions(prefix, copies_.at(options_.key_namespace + prefix).values);
   }
   for (const std::string& name : declared.services) {
-    const Input::Values& records = copies.at(prefix_of_service(name)).values;
+    const std::string prefix = prefix_of_service(name);
+    Input::Values records = copies_.at(prefix).values;
+    for (const auto& [key, value] : kept_records_) {
+      if (key.starts_with(prefix)) records.emplace(key.substr(prefix.size()), value);
+    }
     if (name == agent::kAllServices) {
       input.add_all_services(records);
     } else {
-      input.services[name] = records;
+      input.services[name] = std::move(records);
     }
   }
   return input;
 }
 
-void InputFeed::send(const PrefixSet::Copies& copies) const {
-  Inputs inputs;
-  for (const TemplateDeclaration& each : declared_) {
-    const std::vector<std::string> prefixes = prefixes_of(each);
-    if (std::any_of(prefixes.begin(), prefixes.end(),
-                    [&](const std::string& prefix) { return copies.at(prefix).changed; })) {
-      inputs[each.destination] = input_of(each, copies);
+void InputFeed::on_copies(const PrefixSet::Copies& copies) {
+  for (const auto& [prefix, copy] : copies) {
+    if (!copy.changed) continue;
+    const Input::Values before = std::exchange(copies_[prefix], copy).values;
+    if (!kept_ || !service_prefixes_.contains(prefix)) continue;
+    kept_->use(std::string_view(prefix).substr(0, prefix.size() - 1), /*lasting=*/true);
+    for (const auto& [name, value] : before) {
+      if (!copy.values.contains(name)) kept_->on_deleted(prefix + name, value);
+    }
+    for (const auto& [name, value] : copy.values) {
+      if (!before.contains(name)) kept_->on_put(prefix + name);
     }
   }
+  send();
+}
+
+bool InputFeed::is_live(const std::string& key) const {
+  return std::ranges::any_of(copies_, [&](const auto& each) {
+    return key.starts_with(each.first) &&
+           each.second.values.contains(key.substr(each.first.size()));
+  });
+}
+
+void InputFeed::send() {
+  // A restarted proxy must not drop the instances that its predecessor has kept.
+  if (copies_.empty() || (!started_ && kept_ && !kept_->settled())) return;
+  started_ = true;
+  Input::Values kept;
+  if (kept_) kept_->visit([&](const auto& key, const auto& value) { kept.emplace(key, value); });
+  const bool kept_changed = std::exchange(kept_records_, kept) != kept;
+  Inputs inputs;
+  for (const TemplateDeclaration& each : declared_) {
+    const auto has_changed = [this](const std::string& prefix) {
+      return copies_.at(prefix).changed;
+    };
+    if ((kept_changed && !each.services.empty()) ||
+        std::ranges::any_of(prefixes_of(each), has_changed)) {
+      inputs[each.destination] = input_of(each);
+    }
+  }
+  for (auto& [prefix, copy] : copies_) copy.changed = false;
   if (!inputs.empty()) on_inputs_(std::move(inputs));
 }
 

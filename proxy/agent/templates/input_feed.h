@@ -4,11 +4,14 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "proxy/agent/templates/prefix_set.h"
 #include "proxy/agent/templates/render.h"
+#include "proxy/kept/kept_instances.h"
 
 namespace gatehouse::templates {
 
@@ -20,6 +23,7 @@ class InputFeed {
     std::string service_domain;
     std::string host_name;
     std::string host_address;
+    kept::Host* kept = nullptr;  // if set, expired instances may be kept; it outlives the feed
   };
 
   // `on_inputs` is called from later turns: first with the inputs of all templates, and then with
@@ -38,12 +42,20 @@ class InputFeed {
   std::string prefix_of_service(const std::string& name) const;
   std::vector<std::string> prefixes_of(const TemplateDeclaration& declared) const;
   PrefixSet::Copies wanted_copies(const Sightings& saved) const;
-  Input input_of(const TemplateDeclaration& declared, const PrefixSet::Copies& copies) const;
-  void send(const PrefixSet::Copies& copies) const;
+  Input input_of(const TemplateDeclaration& declared) const;
+  void on_copies(const PrefixSet::Copies& copies);
+  bool is_live(const std::string& key) const;
+  void send();
 
   Options options_;
   const std::vector<TemplateDeclaration> declared_;
   const std::function<void(Inputs)> on_inputs_;
+  std::set<std::string> service_prefixes_;
+  // As last reported, because those of `prefixes_` are inconsistent while it lists them.
+  PrefixSet::Copies copies_;
+  std::optional<kept::KeptInstances> kept_;
+  Input::Values kept_records_;  // as last sent, by key
+  bool started_ = false;        // inputs have been sent
   PrefixSet prefixes_;
 };
 

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
 #include "common/env/whole_file.h"
@@ -40,6 +41,17 @@ std::string as_one_word(std::string_view text) {
   return word;
 }
 
+// Distinct for distinct names, and valid as the name of an HAProxy server.
+std::string as_label(std::string_view name) {
+  std::string label;
+  for (const char c : as_one_word(name)) {
+    const bool plain =
+        std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
+    label += plain ? std::string(1, c) : ':' + std::to_string(static_cast<int>(c)) + ':';
+  }
+  return label.empty() ? ":" : label;
+}
+
 std::optional<mustache::data> instance_of(const std::string& name, const std::string& record,
                                           const std::vector<std::string>& required_tags) {
   const Result<dns::Service> service = dns::parse_service(record);
@@ -56,7 +68,9 @@ std::optional<mustache::data> instance_of(const std::string& name, const std::st
   const net::Address address{.host = host, .port = service->port};
   return mustache::data(mustache::object{
       {"instance", as_one_word(name)},
+      {"label", as_label(name)},
       {"host", host},
+      {"has-ip", mustache::data(!service->address.empty())},
       {"port", std::to_string(service->port)},
       {"address", service->port == 0 ? host : address.to_string()},
       {"priority", std::to_string(service->priority)},
@@ -106,6 +120,19 @@ std::optional<mustache::data> select_keys(const Input& input, const std::string&
   return std::nullopt;
 }
 
+// HAProxy's configuration takes weights up to 256.
+void add_small_weights(mustache::list& instances) {
+  constexpr uint64_t kLimit = 256;
+  const auto weight_of = [](const mustache::data& instance) {
+    return ascii::parse_integer<uint64_t>(instance.get("weight")->string_value()).value_or(1);
+  };
+  uint64_t largest = kLimit;
+  for (const mustache::data& each : instances) largest = std::max(largest, weight_of(each));
+  for (mustache::data& each : instances) {
+    each.set("weight256", std::to_string((weight_of(each) * kLimit + largest - 1) / largest));
+  }
+}
+
 mustache::data instance_list(const Input::Values& records, const std::vector<std::string>& tags,
                              bool nested = false) {
   mustache::list instances;
@@ -113,6 +140,7 @@ mustache::data instance_list(const Input::Values& records, const std::vector<std
     if (!nested && name.find('/') != std::string::npos) continue;  // of "admin.db", not of "db"
     if (auto instance = instance_of(name, record, tags)) instances.push_back(*std::move(instance));
   }
+  add_small_weights(instances);
   return with_last_marked(std::move(instances));
 }
 

@@ -71,8 +71,8 @@ class RouterTest : public ::testing::Test {
     stream_->from.address = client_;
     stream_->from.certificate_verified = !common_name_.empty();
     stream_->from.certificate_common_name = common_name_;
-    Router router(server_, local_, with_gateway_ ? &gateway_ : nullptr, /*v2=*/nullptr, registry_,
-                  metrics_, log::Logger(), pages_, state_, sim_, access_, cors_);
+    Router router(server_, local_, background_, with_gateway_ ? &gateway_ : nullptr, /*v2=*/nullptr,
+                  registry_, metrics_, log::Logger(), pages_, state_, sim_, access_, cors_);
     const auto handler = router.start(*stream_, surface);
     handler->on_end({});
     sim_.run_until_idle();
@@ -94,6 +94,7 @@ class RouterTest : public ::testing::Test {
   transcode::Transcoder transcoder_;
   etcd::TokenCache tokens_{target_};
   etcd::PasswordTarget local_{sim_, target_, tokens_};
+  env::BackgroundThreads background_;
   gateway::Metrics gateway_metrics_{registry_, "gatehouse_member_rest"};
   web::Cors cors_{{"*"}};
   gateway::Gateway gateway_{sim_,
@@ -125,7 +126,7 @@ TEST_F(RouterTest, WhatThePageShowsOfEachMember) {
 }
 
 TEST_F(RouterTest, RowsMatchWholeSegments) {
-  const Router router(server_, local_, &gateway_, /*v2=*/nullptr, registry_, metrics_,
+  const Router router(server_, local_, background_, &gateway_, /*v2=*/nullptr, registry_, metrics_,
                       log::Logger(), pages_, state_, sim_, access_, cors_);
   const Router::Table& table = router.table();
   for (const char* path : {"", "/", "/v33", "/debugger", "/metrics/x", "/ui/x", "/services"}) {
@@ -263,8 +264,8 @@ TEST_F(RouterTest, AClientThatDoesNotWait) {
   for (const char* path : {"/health", "/readyz"}) {
     FakeServerStream stream;
     stream.head = {"GET", path, "http", host_, {}};
-    Router router(server_, local_, &gateway_, /*v2=*/nullptr, registry_, metrics_, log::Logger(),
-                  pages_, state_, sim_, access_, cors_);
+    Router router(server_, local_, background_, &gateway_, /*v2=*/nullptr, registry_, metrics_,
+                  log::Logger(), pages_, state_, sim_, access_, cors_);
     auto handler = router.start(stream, Surface::kAll);
     handler->on_abort({});
     handler.reset();
@@ -396,8 +397,8 @@ TEST_F(RouterTest, OriginsAndOptions) {
   EXPECT_EQ(header("content-length"), "0");
 
   const web::Cors listed({"https://a.example:1"});
-  Router router(server_, local_, nullptr, /*v2=*/nullptr, registry_, metrics_, log::Logger(),
-                pages_, state_, sim_, access_, listed);
+  Router router(server_, local_, background_, nullptr, /*v2=*/nullptr, registry_, metrics_,
+                log::Logger(), pages_, state_, sim_, access_, listed);
   for (const auto& [origin, allowed] : std::vector<std::pair<std::string, std::string>>{
            {"https://a.example:1", "https://a.example:1"},
            {"https://b.example:1", "(none)"},
@@ -454,8 +455,8 @@ TEST_F(RouterTest, Surfaces) {
   const auto call = [&](Surface surface, const http::Headers& headers) {
     FakeServerStream stream;
     stream.head = {"POST", "/test.Echo/Unary", "http", host_, headers};
-    Router router(server_, local_, &gateway_, /*v2=*/nullptr, registry_, metrics_, log::Logger(),
-                  pages_, state_, sim_, access_, cors_);
+    Router router(server_, local_, background_, &gateway_, /*v2=*/nullptr, registry_, metrics_,
+                  log::Logger(), pages_, state_, sim_, access_, cors_);
     const auto handler = router.start(stream, surface);
     if (stream.heads == 0) {
       stream.message(*handler, "hello");

@@ -35,11 +35,14 @@ class DeclaredFilesTest : public ::testing::Test {
     std::ofstream(directory_ / file) << text;
   }
   void start() {
-    files_.emplace(sim_, sources_, log_.logger(), [this](const Declared& declared) {
-      ++changes_;
-      names_.clear();
-      for (const Declaration& service : declared.services) names_.push_back(service.name);
-    });
+    files_.emplace(
+        sim_, sources_, log_.logger(),
+        [this](const Declared& declared) {
+          ++changes_;
+          names_.clear();
+          for (const Declaration& service : declared.services) names_.push_back(service.name);
+        },
+        (directory_ / "copies").string());
   }
   void look(int times) { sim_.advance(times * DeclaredFiles::kLookMs); }
 
@@ -63,6 +66,57 @@ TEST_F(DeclaredFilesTest, AreTheProxysAndThoseOfADirectory) {
   EXPECT_THAT(names_, ElementsAre("own", "a", "b", "c"));
   look(10);
   EXPECT_EQ(changes_, 1);
+}
+
+TEST_F(DeclaredFilesTest, StayThroughARename) {
+  write("services.d/a.yaml", "services: [{name: a, port: 1}]\n");
+  start();
+  std::filesystem::rename(directory_ / "services.d/a.yaml", directory_ / "services.d/b.yaml");
+  for (int i = 0; i < 4; ++i) {
+    look(1);
+    EXPECT_THAT(names_, ElementsAre("a"));
+  }
+}
+
+TEST_F(DeclaredFilesTest, StayWhileTheDirectoryCannotBeListed) {
+  write("services.d/a.yaml", "services: [{name: a, port: 1}]\n");
+  start();
+  // Permissions would not stop root.
+  std::filesystem::rename(directory_ / "services.d", directory_ / "moved");
+  std::filesystem::create_symlink("services.d", directory_ / "services.d");
+  look(3);
+  EXPECT_THAT(names_, ElementsAre("a"));
+  EXPECT_EQ(log_.count("keeping its previous declarations"), 1U);
+  names_.clear();
+  start();
+  EXPECT_THAT(names_, ElementsAre("a"));
+  std::filesystem::remove(directory_ / "services.d");
+  look(2);
+  EXPECT_THAT(names_, IsEmpty());
+}
+
+TEST_F(DeclaredFilesTest, OutlastAMistakeAndARestartButNotTheirRemoval) {
+  write("services.d/a.yaml", "services: [{name: a, port: 1}]\n");
+  start();
+  write("services.d/a.yaml", "services: [{name: a, prot: 1}, {name: b, port: 1}]\n");
+  start();
+  EXPECT_THAT(names_, ElementsAre("b", "a"));
+  files_.reset();
+  std::filesystem::remove(directory_ / "services.d/a.yaml");
+  start();
+  write("services.d/a.yaml", "services: [{name: c, port: 1}, {}]\n");
+  start();
+  EXPECT_THAT(names_, ElementsAre("c"));
+}
+
+TEST_F(DeclaredFilesTest, MayBeJsonWithSurrogatePairs) {
+  write("services.d/a.json",
+        R"({"services": [{"name": "a", "port": 1, "text": "\ud83d\ude80 \\ud83d"}]})");
+  write("services.d/b.yaml", R"(services: [{name: b, port: 1, text: '\ud83d\ude80'}])");
+  const Declared declared = read_declared(sources_);
+  ASSERT_EQ(declared.services.size(), 2U);
+  EXPECT_EQ(declared.services[0].text, "\xF0\x9F\x9A\x80 \\ud83d");
+  EXPECT_EQ(declared.services[1].text, R"(\ud83d\ude80)");
 }
 
 TEST_F(DeclaredFilesTest, ComeAndGo) {

@@ -78,6 +78,7 @@ class FakeCluster {
   void put(const std::string& key, const std::string& value, int64_t lease = 0) {
     records_[key] = {value, lease, ++revision_};
   }
+  void grant(int64_t id, int64_t ttl_s) { leases_[id] = {ttl_s, sim_.now_ms() + ms(ttl_s)}; }
   void remove(const std::string& key) { records_.erase(key); }
   // No leader: nothing is answered and no lease ends; when there is one again, their time begins
   // anew.
@@ -166,13 +167,17 @@ class FakeCluster {
         GATEHOUSE_RETURN_IF_ERROR(apply(operation.request_txn(), inner));
       } else if (operation.has_request_range()) {
         auto* const range = response.add_responses()->mutable_response_range();
-        const auto found = records_.find(operation.request_range().key());
-        if (found == records_.end()) continue;
-        mvccpb::KeyValue* const pair = range->add_kvs();
-        pair->set_key(found->first);
-        pair->set_value(found->second.value);
-        pair->set_lease(found->second.lease);
-        pair->set_mod_revision(found->second.revision);
+        const std::string& first = operation.request_range().key();
+        const std::string& end = operation.request_range().range_end();
+        for (auto found = records_.lower_bound(first);
+             found != records_.end() && (found->first == first || found->first < end); ++found) {
+          mvccpb::KeyValue* const pair = range->add_kvs();
+          pair->set_key(found->first);
+          pair->set_mod_revision(found->second.revision);
+          if (operation.request_range().keys_only()) continue;
+          pair->set_value(found->second.value);
+          pair->set_lease(found->second.lease);
+        }
       } else if (operation.has_request_put()) {
         const auto& put = operation.request_put();
         const std::string value = put.ignore_value() ? records_.at(put.key()).value : put.value();

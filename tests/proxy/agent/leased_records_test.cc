@@ -45,6 +45,20 @@ class LeasedRecordsTest : public ::testing::Test {
   std::optional<LeasedRecords> records_;
 };
 
+TEST_F(LeasedRecordsTest, LeaveALeaseWhoseIdAnotherClientHasTaken) {
+  start();
+  set("a", "1");
+  for (const int64_t ttl_s : {15, 3600}) {
+    const int64_t taken = cluster_.lease_of("a");
+    cluster_.revoke(taken);
+    cluster_.grant(taken, ttl_s);
+    cluster_.put("theirs", "2", taken);
+    sim_.advance(31'000);
+    EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}, {"theirs", "2"}}));
+    EXPECT_NE(cluster_.lease_of("a"), taken);
+  }
+}
+
 TEST_F(LeasedRecordsTest, AskNothingWithoutKeys) {
   start();
   sim_.advance(60'000);

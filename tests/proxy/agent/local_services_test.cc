@@ -352,6 +352,51 @@ TEST(ServiceListing, AnInstanceIsLostOnlyIfNoLiveHostHasIt) {
   EXPECT_THAT(found, ::testing::ElementsAre("lost@a", "unregistered@b", "healthy@"));
 }
 
+TEST(ServiceListing, AHostSpeaksOnlyForTheGroupInItsKey) {
+  etcd::ServiceListing listing("/skydns", {.states = {"all"}});
+  listing.add("/skydns-hosts/groups/web", "api web");
+  const etcd::HostRecord host{.host_name = "h",
+                              .instances = {{"local/cluster/api/h", {.state = "refused"}},
+                                            {"local/cluster/db/h", {}},
+                                            {"local/cluster/web/admin/h", {}}},
+                              .group = "db"};
+  listing.add("/skydns-hosts/known/web:h@1", etcd::host_record_value(host));
+  listing.add("/skydns-hosts/known/web:/db:h@1", etcd::host_record_value(host));
+  ASSERT_EQ(listing.hosts().size(), 1U);
+  EXPECT_EQ(listing.hosts().front().record.group, "web");
+  ASSERT_EQ(listing.instances().size(), 1U);
+  EXPECT_EQ(listing.instances().begin()->first.service, "admin.web.cluster.local");
+}
+
+TEST(ServiceFilter, ReadsEveryServiceThatItMatchesAndNoNeighbor) {
+  const auto reads = [](const std::string& wanted, const std::string& key) {
+    return std::ranges::count_if(
+        etcd::ServiceFilter{.services = {wanted, "admin.web"}}.reads_below("/p/"),
+        [&](const auto& read) { return read.key() <= key && key < read.range_end(); });
+  };
+  for (const char* wanted : {"web", "web.cluster", "web.cluster.local", "cluster", "local"}) {
+    for (const std::string path :
+         {"local/cluster/web/a", "local/cluster/web/admin/a", "local/cluster/a",
+          "com/example/web/a", "org/web/a", "local/cluster/cluster/web/a"}) {
+      const etcd::ServiceFilter filter{.services = {wanted}};
+      if (!filter.matches(etcd::InstanceId::of_path(path).service, {})) continue;
+      EXPECT_EQ(reads(wanted, "/p/" + path), 1) << wanted << ' ' << path;
+    }
+  }
+  EXPECT_EQ(reads("web", "/p/local/cluster/web2/a"), 0);
+}
+
+TEST(LiveRecord, IsInvalidBeyondItsLimitsOrWithAPath) {
+  std::string tags;
+  for (size_t i = 0; i < etcd::LiveRecord::kMaxTags; ++i) tags += R"(,"a")";
+  EXPECT_TRUE(dns::parse_service(R"({"tags":[)" + tags.substr(1) + "]}").ok());
+  EXPECT_FALSE(dns::parse_service(R"({"tags":["a")" + tags + "]}").ok());
+  EXPECT_FALSE(dns::parse_service("{}" + std::string(etcd::LiveRecord::kMaxBytes, ' ')).ok());
+  for (const std::string host : {"/run/docker.sock", "unix:/run/a", "abns@a"}) {
+    EXPECT_FALSE(dns::parse_service(R"({"host":")" + host + R"("})").ok()) << host;
+  }
+}
+
 TEST(ServiceListing, ARecordIsHealthyOnlyIfDnsServesIt) {
   std::vector<std::string> hosts = {"a",    "a.", ".",       "..",
                                     "a..b", ".a", "fd00::1", R"(a","ttl":"30s)"};

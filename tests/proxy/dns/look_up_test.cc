@@ -48,6 +48,25 @@ class LookUp : public ::testing::Test {
 const std::string kSoa =
     "cluster.local. 5 SOA ns.dns.cluster.local. hostmaster.cluster.local. 42 7200 1800 86400 5";
 
+TEST_F(LookUp, TagsBeyondTheIndexAreStillFound) {
+  std::vector<Written> pairs = {
+      {"/skydns/local/cluster/web/a", R"({"host":"10.0.0.1","tags":["eu"]})"},
+      {"/skydns/local/cluster/web/b", R"({"host":"10.0.0.2","tags":["us"]})"}};
+  for (int record = 0; record < 4; ++record) {
+    std::string tags;
+    for (int i = 0; i < 8000; ++i) tags += ",\"" + std::to_string(record * 8000 + i) + '"';
+    pairs.push_back({"/skydns/local/cluster/noise/" + std::to_string(record),
+                     R"({"tags":[)" + tags.substr(1) + "]}"});
+  }
+  serve(pairs);
+  EXPECT_EQ(index_.tags().size(), Index::kMaxTagLists);
+  EXPECT_THAT(answers("eu._tag.web.cluster.local", Type::kA),
+              ElementsAre("eu._tag.web.cluster.local. 300 A 10.0.0.1"));
+  serve({});
+  EXPECT_THAT(index_.tags(), IsEmpty());
+  EXPECT_EQ(index_.of_kind(Index::kUnindexedTags).size(), 0U);
+}
+
 TEST_F(LookUp, NearOnesFirstIfAsked) {
   vicinity_.interfaces = {{"\x0a\x01\x01\x07", std::string("\xff\xff\xff\0", 4)}};
   serve({{"/skydns/local/cluster/db/a", R"({"host":"10.1.2.1","port":1})"},

@@ -62,7 +62,7 @@ TEST(Service, ErrorsNameTheField) {
       {"", "expected"},
       {"[]", "expected '{'"},
       {"{} {}", "unexpected data after the object"},
-      {R"({"host":1})", "host is no text"},
+      {R"({"host":1})", "host must be a string"},
       {R"({"host":"a..b"})", "host is neither an IP address nor a name"},
       {R"({"port":65536})", "port must be a number from 0 to 65535"},
       {R"({"port":-1})", "port must be a number"},

@@ -69,7 +69,18 @@ TEST_F(Reconnection, ListsNothingWhileOneConnectionSurvives) {
   EXPECT_EQ(member.reads, 1);
 }
 
+TEST_F(Reconnection, ListsNothingIfTheHistoryIdIsTheSame) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  rig.network.reset_all(kMember);
+  member.put("/k", "second");
+  rig.sim.advance(500);
+  EXPECT_EQ(client.told(), "0@3 ");
+  EXPECT_EQ(member.reads, 1);
+}
+
 TEST_F(Reconnection, KeepsWatchersIfTheContentsAreTheSame) {
+  history = {};
   WatchClient client(rig, *proxy);
   client.create("/k");
   rig.network.reset_all(kMember);
@@ -84,6 +95,7 @@ TEST_F(Reconnection, FindsAnotherHistoryAtTheSameRevision) {
   WatchClient client(rig, *proxy);
   client.create("/k");
   rig.network.reset_all(kMember);
+  history = {};  // as from etcd
   member.revision = 1;
   member.put("/k", "restored");
   for (int i = 0; i < 200; ++i) {
@@ -107,6 +119,7 @@ TEST_F(Reconnection, SpreadsTheListsOfManyProxies) {
   std::vector<std::unique_ptr<SmallProxy>> others(49);
   for (auto& other : others) other = std::make_unique<SmallProxy>(rig, proxy->mirrors.options());
   rig.sim.advance(1000);
+  history = {};
   rig.network.reset_all(kMember);
   member.reads = 0;
   for (int i = 0; i < 20; ++i) {

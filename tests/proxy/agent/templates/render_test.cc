@@ -23,6 +23,19 @@ TEST(Render, Services) {
       "a 10.0.0.1:80 5 x y,\nb [fd00::1]:81 100\nnone");
 }
 
+TEST(Render, ValuesThatEveryLoadBalancerAccepts) {
+  Input input;
+  input.services["web"] = {{"a", R"({"host":"10.0.0.1","weight":25600})"},
+                           {"b c", R"({"host":"fd00::1","weight":1280})"},
+                           {"d", R"({"host":"10.0.0.2","weight":1})"},
+                           {"e", R"({"host":"nowhere.invalid"})"}};
+  input.services["db"] = {{"a", R"({"host":"10.0.0.1"})"}};
+  EXPECT_EQ(rendered("{{#services}}{{#instances}}{{#has-ip}}{{label}}={{weight256}} {{/has-ip}}"
+                     "{{/instances}}{{/services}}",
+                     input),
+            "a=100 a=256 b:37:20c=13 d=1 ");
+}
+
 TEST(Render, Metadata) {
   Input input;
   input.services["web"] = {{"a", R"({"host":"h","meta":{"version":"2.1; x"}})"},

@@ -1,0 +1,63 @@
+#include "ctl/commands/service_guard.h"
+
+#include <chrono>
+#include <set>
+#include <thread>
+
+namespace gatehouse::ctl {
+
+Exit DrainGuard::start(const std::vector<JsonValue>& instances) {
+  if (min_healthy_ == 0) return {};
+  for (const JsonValue& instance : instances) {
+    // Until its first check, a record from before the proxy's restart may be serving.
+    const bool serves = !instance["drained"].is_true() && instance["state"].text() != "unhealthy";
+    if (serves) guarded_.push_back(instance);
+  }
+  bool listed = false;
+  return count(listed);
+}
+
+// A list from a mirror may be older than the drain. One that lacks our instances is not.
+Exit DrainGuard::check() {
+  const auto deadline = std::chrono::steady_clock::now() + proxy_.options().command_timeout;
+  while (true) {
+    bool listed = false;
+    CTL_RETURN_IF_FAILED(count(listed));
+    if (!listed || std::chrono::steady_clock::now() >= deadline) return {};
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+Exit DrainGuard::count(bool& listed) {
+  std::set<std::string> names;
+  std::set<std::string> leaving;
+  for (const JsonValue& instance : guarded_) {
+    if (instance["name"].is_null()) return {kExitError, "the proxy is too old for --min-healthy"};
+    if (instance["address"].text().empty()) {
+      return {kExitError, "not drained: the proxy does not know this host's address yet"};
+    }
+    names.insert(instance["name"].text());
+    leaving.insert(instance["address"].text());
+  }
+  for (const std::string& name : names) {
+    std::string path = "/cluster/services?state=healthy";
+    add_parameter(path, "service", name);
+    JsonValue page;
+    CTL_RETURN_IF_FAILED(proxy_.send({.path = path}, page));
+    uint64_t others = 0;
+    for (const JsonValue& each : page["instances"].elements()) {
+      if (each["service"].text() != name) continue;
+      const bool own = leaving.contains(each["address"].text());
+      listed = listed || own;
+      others += own ? 0 : 1;
+    }
+    if (others < min_healthy_) {
+      return {kExitError, "not drained: " + name + " would have " + std::to_string(others) +
+                              " healthy instance" + (others == 1 ? "" : "s") +
+                              ", and --min-healthy is " + std::to_string(min_healthy_)};
+    }
+  }
+  return {};
+}
+
+}  // namespace gatehouse::ctl

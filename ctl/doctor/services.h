@@ -1,0 +1,14 @@
+// The part of doctor that looks for lost hosts, and for the services that they leave unserved.
+#pragma once
+
+#include <vector>
+
+#include "ctl/cli/findings.h"
+#include "ctl/client/rpc.h"
+
+namespace gatehouse::ctl {
+
+// Adds nothing if no host is lost, or if the records cannot be read.
+void check_services(Client& client, std::vector<Finding>& findings);
+
+}  // namespace gatehouse::ctl

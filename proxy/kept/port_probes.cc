@@ -1,0 +1,55 @@
+#include "proxy/kept/port_probes.h"
+
+#include <utility>
+
+namespace gatehouse::kept {
+
+class PortProbes::Probe : public std::enable_shared_from_this<Probe> {
+ public:
+  Probe(PortProbes& owner, std::string address, std::function<void(bool)> done)
+      : owner_(owner), address_(std::move(address)), done_(std::move(done)) {}
+  ~Probe() { stop(); }
+
+  void dial() {
+    ++owner_.running_;
+    timeout_.arm(kTimeoutMs);
+    dial_ = owner_.dialer_.dial(address_, [this](const auto& stream) { finish(stream.ok()); });
+  }
+
+ private:
+  void stop() {
+    if (!dial_) return;
+    dial_.reset();
+    timeout_.cancel();
+    --owner_.running_;
+    owner_.timer_.arm(0);
+  }
+
+  void finish(bool accepted) {
+    const std::shared_ptr<Probe> alive = shared_from_this();
+    stop();
+    done_(accepted);
+  }
+
+  PortProbes& owner_;
+  const std::string address_;
+  const std::function<void(bool)> done_;
+  std::unique_ptr<net::Dial> dial_;
+  env::Timer timeout_{owner_.executor_, [this] { finish(false); }};
+};
+
+std::shared_ptr<PortProbes::Probe> PortProbes::start(std::string address,
+                                                     std::function<void(bool)> done) {
+  auto probe = std::make_shared<Probe>(*this, std::move(address), std::move(done));
+  waiting_.push_back(probe);
+  timer_.arm(0);
+  return probe;
+}
+
+void PortProbes::start_waiting() {
+  for (; running_ < kMaxRunning && !waiting_.empty(); waiting_.pop_front()) {
+    if (const std::shared_ptr<Probe> probe = waiting_.front().lock()) probe->dial();
+  }
+}
+
+}  // namespace gatehouse::kept

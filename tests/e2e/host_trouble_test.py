@@ -1,0 +1,207 @@
+#!/usr/bin/env tests/python
+"""Discovery while hosts, members or records are in trouble.    host_trouble_test.py [--proxy PROGRAM] [TEST]"""
+
+import contextlib
+import json
+import socket
+import threading
+import time
+
+from tests.e2e import support
+from tests.e2e.host_agent import FAST, HOST, HostCase, unchecked
+from tests.lib import cluster, dns_message, etcd_grpc
+from tests.lib.cluster import wait_for
+from tests.lib.relay import Relay
+
+SERVFAIL = 2
+
+
+class TroubleCase(HostCase):
+    def reader(self, *flags, endpoint=None):
+        self.dns_port = cluster.free_port()
+        return self.proxy([endpoint or self.member], f"--dns-addr=127.0.0.1:{self.dns_port}", "--dns-zones=cluster.local", *flags)
+
+    def addresses(self, name="web"):
+        """How many the reader returns, or None for SERVFAIL."""
+        response = dns_message.ask(self.dns_port, dns_message.question(f"{name}.cluster.local"))
+        return None if response[3] & 15 == SERVFAIL else response[7]
+
+    def total(self, proxy, name):
+        return support.total(support.metrics(proxy.port), f"gatehouse_proxy_{name}")
+
+    def clones(self, services, count=2):
+        return [self.host(services, f"--services-address=127.0.0.{n + 1}") for n in range(count)]
+
+
+class KeepIfLost(TroubleCase):
+    def test_in_dns_and_templates(self):
+        application = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        link = self.enterContext(Relay(self.member))
+        services = [{"name": name, "instance": "a", "port": application.getsockname()[1], "check": "none", **more}
+                    for name, more in (("web", {"keep-if-lost": "10m"}), ("api", {"keep-if-lost": "5m"}), ("db", {}))]
+        self.proxy([link.endpoint], self.config(services=services), "--services-ttl=3s")
+        source, rendered = self.scratch() / "source", self.scratch() / "rendered"
+        source.write_text("[{{#services.web}}{{instance}}{{/services.web}}]")
+        template = {"source": str(source), "destination": str(rendered), "services": ["web"], "interval": "100ms"}
+        reader = self.reader(self.config(templates=[template]))
+        wait_for(lambda: [self.addresses(name) for name in ("web", "api", "db")] == [1, 1, 1], "the records")
+        wait_for(lambda: rendered.exists() and rendered.read_text() == "[a]", "the file")
+        wait_for(lambda: self.admin("get --prefix /skydns-status/ --keys-only").count("#keep") == 2, "the markers")
+        written = rendered.stat().st_mtime_ns
+
+        link.cut()
+        wait_for(lambda: self.assertEqual(self.addresses(), 1) or self.total(reader, "kept_instances") == 2, "the expiry")
+        self.assertEqual(self.addresses("db"), 0)
+        self.assertIn("kept by the hosts", self.listed("?state=lost")["a_web"]["reason"])
+        self.assertEqual([each["name"] for each in self.fetch(reader.port, "/debug/kept")[1]["items"]],
+                         ["a.api.cluster.local", "a.web.cluster.local"])
+        findings = cluster.command(cluster.GATEHOUSECTL, "doctor", f"--endpoints={self.member}")[1]
+        self.assertIn(f"lost: {HOST}", findings)
+        self.assertIn("no registered instance: api.cluster.local, db.cluster.local, web.cluster.local", findings)
+
+        reader.stop()
+        reader.start()
+        wait_for(lambda: self.addresses() == self.addresses("api") == 1, "the restarted reader to find them")
+        self.assertEqual(rendered.stat().st_mtime_ns, written)
+
+        wait_for(lambda: self.admin("get --prefix /skydns-hosts/lost/"), "the loss to be recorded")
+        self.admin(f"service forget {HOST} --service api")
+        wait_for(lambda: self.addresses("api") == 0, "the forgotten instance to leave")
+        self.assertEqual(self.addresses(), 1)
+        application.close()
+        wait_for(lambda: self.addresses() == 0 and rendered.read_text() == "[]", "the closed port to be noticed")
+
+
+class OneHost(TroubleCase):
+    def test_clones_with_declared_instance_names_all_serve(self):
+        clones = self.clones(unchecked("web", instance="w1") + unchecked("web", instance="w2"), 3)
+        self.reader()
+        wait_for(lambda: self.admin("get --prefix /skydns/").count('"host"') == 6, "six records")
+        self.assertEqual(self.addresses("w1.web"), 1)
+        self.assertEqual(self.service(clones[0], "drain", "--host")[0], 0)
+        wait_for(lambda: self.addresses() == 2, "the two other hosts")
+
+    def test_the_guard_keeps_the_last_instance(self):
+        hosts = self.clones([{"name": "web", "port": 80, "ttl": 1, "check": "none"}])
+        self.admin('put /skydns/com/example/web/other {"host":"10.1.2.3"}')
+        wait_for(lambda: self.admin("get --prefix /skydns/local/").count('"host"') == 2, "both records")
+        results = []
+        drains = [threading.Thread(target=lambda each=each: results.append(self.service(each, "drain", "web", "--min-healthy=1")[0]))
+                  for each in hosts]
+        for step in (threading.Thread.start, threading.Thread.join):
+            for drain in drains:
+                step(drain)
+        self.assertIn(1, results)
+        for host in hosts:
+            self.assertEqual(self.service(host, "resume", "web", "--wait")[0], 0)
+        began = time.monotonic()
+        self.assertEqual(self.service(hosts[0], "drain", "web", "--min-healthy=1", "--wait")[0], 0)
+        self.assertGreater(time.monotonic() - began, 1)
+        for what in ("web", "--host"):
+            code, _, err = self.service(hosts[1], "drain", what, "--min-healthy=1")
+            self.assertEqual(code, 1)
+            self.assertIn("web.cluster.local would have 0 healthy instances", err)
+        self.assertIn("127.0.0.2", self.admin("get --prefix /skydns/local/"))
+
+    def test_the_guard_lets_a_failing_instance_go(self):
+        host = self.host([{"name": "web", "port": cluster.free_port(), "check": FAST}])
+        self.expect(web="failing")
+        self.assertEqual(self.service(host, "drain", "web", "--min-healthy=1")[0], 0)
+
+    def test_a_unit_that_starts_on_a_drained_host_returns_with_it(self):
+        host = self.host(unchecked("web", instance="a"))
+        self.assertEqual([self.service(host, *words.split())[0] for words in ("drain --host", "drain web", "resume web")], [0, 0, 1])
+        self.settle(a_web="drained")
+        self.assertEqual(self.service(host, "resume", "--host", "--wait")[0], 0)
+        self.assertEqual(self.listed()["a_web"]["state"], "healthy")
+
+    def test_ready_means_that_names_resolve(self):
+        self.admin('put /skydns/local/cluster/web/a {"host":"10.1.2.3"}')
+        link = self.enterContext(Relay(self.member))
+        link.request_delay_s = 0.1
+        path = self.scratch() / "notify"
+        notifications = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        notifications.bind(str(path))
+        notifications.settimeout(30)
+        self.dns_port = cluster.free_port()
+        for expected in (1, None):
+            proxy = self.daemon(support.PROXY, f"--endpoints={link.endpoint}", "--listen-addr=127.0.0.1:0", "--dns-zones=cluster.local",
+                                f"--dns-addr=127.0.0.1:{self.dns_port}", environment={"NOTIFY_SOCKET": str(path)})
+            self.assertEqual((notifications.recv(100), self.addresses()), (b"READY=1", expected))
+            proxy.kill()
+            link.cut()
+
+    def test_the_disk_copy_serves_until_the_list_is_complete(self):
+        with contextlib.closing(etcd_grpc.Client(self.member)) as client:
+            client.put("/skydns/local/cluster/web/a", '{"host":"10.1.2.3"}')
+            for number in range(20):
+                client.put(f"/skydns/local/cluster/other/{number}", json.dumps({"text": "x" * 50_000}))
+        link = self.enterContext(Relay(self.member))
+        copies = self.scratch()
+        reader = self.reader(f"--mirror-dir={copies}", endpoint=link.endpoint)
+        wait_for(lambda: self.addresses() == 1, "the record")
+        reader.stop()
+        link.hold_after(100_000)
+        reader.start()
+        wait_for(lambda: link.held and self.addresses() == 1, "an answer from the copy")
+        self.assertNotIn("mirror is loaded", reader.log())
+        self.admin('put /skydns/local/cluster/web/b {"host":"10.1.2.4"}')
+        link.release()
+        wait_for(lambda: self.addresses() == 2, "the list")
+
+
+class Fleet(TroubleCase):
+    def test_a_mirror_resumes_after_a_restart_of_all_members(self):
+        reader = self.reader()
+        self.admin('put /skydns/local/cluster/web/a {"host":"10.1.2.3"}')
+        wait_for(lambda: self.addresses() == 1, "the record")
+        self.etcd[0].kill()
+        self.etcd[0].start()
+        self.admin('put /skydns/local/cluster/web/b {"host":"10.1.2.4"}')
+        wait_for(lambda: self.addresses() == 2, "the next record")
+        self.assertEqual((self.total(reader, "cache_comparisons_total"), self.total(reader, "cache_reloads_total")), (0, 1))
+
+    def test_dns_returns_after_too_many_records_are_removed(self):
+        self.reader("--mirror-max-bytes=200000")
+        self.admin('put /skydns/local/cluster/web/a {"host":"10.1.2.3"}')
+        with contextlib.closing(etcd_grpc.Client(self.member)) as client:
+            for number in range(30):
+                client.put(f"/skydns/local/cluster/junk/{number}", json.dumps({"text": "x" * 10_000}))
+        wait_for(lambda: self.addresses() is None, "the mirror to be dropped")
+        self.admin("del --prefix /skydns/local/cluster/junk/")
+        wait_for(lambda: self.addresses() == 1, "DNS to return", 20)
+
+    def test_an_application_host_leaves_the_fleet_to_others(self):
+        self.admin('put /skydns-hosts/known/g:gone@1 {"host_name":"gone","retention":3600}')
+        host = self.host(unchecked("web", instance="a"), "--services-group=g", "--services-track-lost-hosts=false",
+                         "--metrics-idle-methods=false", f"--dns-addr=127.0.0.1:{cluster.free_port()}", "--dns-zones=cluster.local")
+        self.settle(a_web="healthy")
+        time.sleep(3)  # three polls of a proxy that tracks hosts
+        self.assertEqual(self.admin("get --prefix /skydns-hosts/lost/"), "")
+        self.assertLess(len(support.metrics(host.port)), 300)
+        self.assertEqual(self.fetch(host.port, "/cluster/services?state=lost")[1], {"instances": [], "lost_hosts": ["gone"]})
+
+    def test_a_refused_service_is_no_target(self):
+        self.enable_auth()
+        for line in ("user add web:pw", "role add web", "user grant-role web web", "role grant-permission web read --prefix /skydns",
+                     *(f"role grant-permission web readwrite --prefix {each}" for each in ("/skydns/local/cluster/web/", "/skydns-hosts/"))):
+            self.admin(line)
+        self.host(unchecked("web", "db", instance="a"), "--user=web:pw", "--services-group=web")
+        self.settle(a_web="healthy")
+
+    def test_a_listing_of_one_service_reads_no_other(self):
+        with contextlib.closing(etcd_grpc.Client(self.member)) as client:
+            client.put("/skydns/local/cluster/web/a", '{"host":"10.1.2.3","port":80}')
+            for number in range(20):
+                client.put(f"/skydns/local/cluster/db/{number}", json.dumps({"host": "10.1.2.4", "port": 80, "text": "x" * 50_000}))
+        link = self.enterContext(Relay(self.member))
+        proxy = self.proxy([link.endpoint], "--mirror-by-use=false")
+        self.assertEqual(len(self.fetch(proxy.port, "/services")[1]), 21)
+        link.hold_after(40_000)
+        self.assertEqual(len(self.fetch(proxy.port, "/services?service=web")[1]), 1)
+        self.assertEqual(len(self.fetch(proxy.port, "/cluster/services?service=web")[1]["instances"]), 1)
+        self.assertEqual(self.fetch(proxy.port, "/cluster/services?state=lost")[1], {"instances": []})
+
+
+if __name__ == "__main__":
+    support.main()

@@ -1,0 +1,303 @@
+// Simulates keep-if-lost on virtual time: a host with a service, the members, and a DNS reader.
+// Either host can be cut off from the members.
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "common/sim/executor.h"
+#include "common/sim/memory_network.h"
+#include "proxy/agent/registration/local_services.h"
+#include "proxy/dns/kept_records.h"
+#include "tests/proxy/agent/fake_cluster.h"
+#include "tests/proxy/agent/fake_commands.h"
+
+namespace gatehouse::agent {
+namespace {
+
+class Link final : public rpc::CallTarget {
+ public:
+  Link(env::Executor& executor, rpc::CallTarget& members)
+      : members_(members), nowhere_(empty_, executor) {}
+
+  std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
+                                         rpc::ClientHandler& handler) override {
+    return (cut ? nowhere_ : members_).start(path, options, handler);
+  }
+
+  bool cut = false;
+
+ private:
+  rpc::CallTarget& members_;
+  rpc::Server empty_;
+  rpc::LocalTarget nowhere_;
+};
+
+class KeepIfLost : public ::testing::Test {
+ protected:
+  static constexpr char kService[] = "/skydns/local/cluster/web";
+  static constexpr char kKey[] = "/skydns/local/cluster/web/a";
+  static constexpr uint64_t kTtlMs = 15'000;
+  static constexpr uint64_t kKeepMs = 120'000;
+  static constexpr uint64_t kStepMs = 100;
+
+  KeepIfLost() {
+    web_.name = "web";
+    web_.instance = "a";
+    web_.port = 80;
+    web_.keep_s = kKeepMs / 1000;
+    web_.checks.front().port = 81;
+    set_port(80, true);
+    set_port(81, true);
+    start_host();
+    start_reader();
+    pass(1000);
+  }
+
+  void set_port(int port, bool open) {
+    const std::string address = "10.0.0.1:" + std::to_string(port);
+    network_.close(address);
+    if (open) network_.listen(address, sim_, [this, port](auto) { probes_ += port == 80 ? 1 : 0; });
+  }
+  void start_host(const std::string& inherited = "") {
+    host_.emplace(sim_, host_link_, *dialer_, commands_,
+                  LocalServices::Options{.prefix = "/skydns", .domain = "cluster.local"}, metrics_,
+                  log::Logger());
+    host_->set_host_address("10.0.0.1");
+    host_->take_over(inherited);
+    declare();
+  }
+  void declare() { host_->declare({web_}, drained_ ? Drains{{"a.web", ""}} : Drains()); }
+  void set_drained(bool drained) {
+    drained_ = drained;
+    declare();
+    sim_.run_until_idle();
+  }
+  void start_reader() {
+    reader_.emplace(kept_host_, [] {});
+  }
+
+  // Whether the reader serves the instance. Like a reload, it skips what it has missed.
+  bool served() {
+    if (!reader_link_.cut) {
+      mirror_ = {};
+      for (const auto& [key, value] : cluster_.keys()) {
+        mvccpb::KeyValue pair;
+        pair.set_key(key);
+        pair.set_value(value);
+        if (key.starts_with("/skydns/"))
+          mirror_.put(mirror::EntryRef::parse(pair.SerializeAsString()));
+      }
+    }
+    reader_->merge(mirror_);
+    if (uses_name_) reader_->use(kService);
+    sim_.run_until_idle();
+    return reader_->merge(mirror_).find(kKey) != nullptr;
+  }
+  // Returns for how much of the time the instance was served.
+  uint64_t pass(uint64_t ms) {
+    uint64_t served_ms = 0;
+    for (uint64_t passed = 0; passed < ms; passed += kStepMs) {
+      sim_.advance(kStepMs);
+      served_ms += served() ? kStepMs : 0;
+    }
+    return served_ms;
+  }
+  bool registered() { return cluster_.keys().contains(kKey); }
+  void expire() {
+    host_link_.cut = true;
+    ASSERT_EQ(pass(kTtlMs + 1000), kTtlMs + 1000);
+    ASSERT_FALSE(registered());
+  }
+  // The reader sees only the result of `change`, of the host's disappearance, and of the expiry.
+  void expect_late_reader_to_drop(const std::function<void()>& change) {
+    reader_link_.cut = true;
+    change();
+    sim_.run_until_idle();
+    host_.reset();
+    pass(2 * kTtlMs);
+    reader_link_.cut = false;
+    EXPECT_EQ(pass(10'000), 0U);
+    start_reader();
+    EXPECT_EQ(pass(10'000), 0U);
+  }
+
+  env::SimExecutor sim_;
+  testing::FakeCommands commands_{sim_};
+  net::MemoryNetwork network_{1};
+  std::unique_ptr<net::Dialer> dialer_ = network_.dialer("here", sim_, 3'600'000);
+  testing::FakeCluster cluster_{sim_};
+  Link host_link_{sim_, cluster_.target};
+  Link reader_link_{sim_, cluster_.target};
+  metrics::Registry registry_;
+  const Metrics metrics_{registry_};
+  kept::Host kept_host_{sim_, reader_link_, *dialer_, "/skydns", registry_, log::Logger()};
+  Declaration web_;
+  bool drained_ = false;
+  bool uses_name_ = true;
+  int probes_ = 0;
+  mirror::Tree mirror_;
+  std::optional<LocalServices> host_;
+  std::optional<dns::KeptRecords> reader_;
+};
+
+TEST_F(KeepIfLost, AnInstanceOutlastsItsLeaseWithoutAGap) {
+  expire();
+  EXPECT_EQ(pass(60'000), 60'000U);
+  EXPECT_NE(registry_.serialize().find("gatehouse_proxy_kept_instances 1\n"), std::string::npos);
+  host_link_.cut = false;
+  EXPECT_EQ(pass(2 * kKeepMs), 2 * kKeepMs);
+  EXPECT_NE(registry_.serialize().find("gatehouse_proxy_kept_instances 0\n"), std::string::npos);
+}
+
+TEST_F(KeepIfLost, WithoutTheFieldNothingIsKept) {
+  web_.keep_s = 0;
+  declare();
+  pass(1000);
+  EXPECT_EQ(cluster_.keys().size(), 1U);
+  host_link_.cut = true;
+  EXPECT_LE(pass(60'000), kTtlMs);
+}
+
+TEST_F(KeepIfLost, TheDeclaredTimeEndsItAlsoWhileElectionsRestartTheLeases) {
+  expire();
+  uint64_t served_ms = 0;
+  for (int election = 0; election < 10; ++election) {
+    cluster_.set_away(false);
+    served_ms += pass(kKeepMs / 4);
+  }
+  EXPECT_LE(served_ms, kKeepMs);
+  EXPECT_GE(served_ms, kKeepMs - kTtlMs);
+}
+
+TEST_F(KeepIfLost, ADeadHostLeavesAndItsReusedAddressDoesNotBringItBack) {
+  host_.reset();
+  set_port(80, false);
+  EXPECT_LE(pass(25'000), kTtlMs);
+  set_port(80, true);
+  EXPECT_EQ(pass(kKeepMs), 0U);
+}
+
+TEST_F(KeepIfLost, OneFailedProbeOnlyHidesIt) {
+  expire();
+  set_port(80, false);
+  for (uint64_t ms = 0; pass(kStepMs) != 0; ms += kStepMs) ASSERT_LT(ms, 6000U);
+  set_port(80, true);
+  EXPECT_GE(pass(10'000), 8000U);
+}
+
+TEST_F(KeepIfLost, ADrainThatIsSeenLateHolds) {
+  expect_late_reader_to_drop([this] { set_drained(true); });
+}
+
+TEST_F(KeepIfLost, AFailedCheckThatIsSeenLateHolds) {
+  expect_late_reader_to_drop([this] {
+    set_port(81, false);
+    sim_.advance(7000);
+  });
+}
+
+TEST_F(KeepIfLost, AFailedCheckAfterACrashHolds) {
+  expect_late_reader_to_drop([this] {
+    set_port(81, false);
+    start_host();
+    sim_.advance(7000);
+  });
+}
+
+TEST_F(KeepIfLost, AnOrderlyStopHolds) {
+  expect_late_reader_to_drop([this] { host_->withdraw([] {}); });
+}
+
+TEST_F(KeepIfLost, ADrainAfterAnUpgradeHolds) {
+  expect_late_reader_to_drop([this] {
+    start_host(host_->hand_over());
+    set_drained(true);
+  });
+}
+
+TEST_F(KeepIfLost, ADrainOfAKeptInstanceAppliesWhenItReachesTheCluster) {
+  expire();
+  set_drained(true);
+  host_link_.cut = false;
+  EXPECT_LE(pass(30'000), LeasedRecords::kRetryMs + kept::KeptInstances::kReadMs);
+}
+
+TEST_F(KeepIfLost, ARestartedReaderFindsItButDoesNotExtendItsTime) {
+  expire();
+  pass(kKeepMs / 2);
+  start_reader();
+  EXPECT_EQ(pass(10'000), 10'000U);
+  EXPECT_LE(pass(kKeepMs), kKeepMs / 2 - 10'000);
+}
+
+TEST_F(KeepIfLost, AnUnusedNameCostsNothing) {
+  uses_name_ = false;
+  start_reader();
+  host_.reset();
+  const int calls = cluster_.calls;
+  EXPECT_LE(pass(60'000), kTtlMs);
+  EXPECT_EQ(cluster_.calls, calls);
+  EXPECT_EQ(probes_, 0);
+}
+
+TEST_F(KeepIfLost, RandomIncidents) {
+  const int seed = ::testing::UnitTest::GetInstance()->random_seed();
+  SCOPED_TRACE("seed " + std::to_string(seed));
+  std::mt19937 random(seed);
+  bool check_passes = true;
+  for (int i = 0; i < 300; ++i) {
+    switch (random() % 7) {
+      case 0:
+        host_link_.cut = !host_link_.cut;
+        break;
+      case 1:
+        reader_link_.cut = !reader_link_.cut;
+        break;
+      case 2:
+        set_drained(!drained_);
+        break;
+      case 3:
+        set_port(81, check_passes = !check_passes);
+        break;
+      case 4:
+        start_host();
+        break;
+      case 5:
+        start_host(host_->hand_over());
+        break;
+      default:
+        start_reader();
+    }
+    const uint64_t ms = random() % 30'000;
+    pass(ms);
+    if (ms < 10'000 || host_link_.cut || reader_link_.cut) continue;
+    ASSERT_EQ(served(), check_passes && !drained_) << "step " << i;
+  }
+}
+
+TEST(PortProbes, AreBoundedAndAllFinish) {
+  struct Silent final : net::Dialer {
+    std::unique_ptr<net::Dial> dial(const std::string&, Done) override {
+      ++dials;
+      return std::make_unique<net::Dial>();
+    }
+    size_t dials = 0;
+  } dialer;
+  env::SimExecutor sim;
+  kept::PortProbes probes(sim, dialer);
+  size_t failed = 0;
+  std::vector<std::shared_ptr<kept::PortProbes::Probe>> all(3 * kept::PortProbes::kMaxRunning);
+  for (auto& probe : all)
+    probe = probes.start("a:1", [&](bool accepted) { failed += accepted ? 0 : 1; });
+  sim.advance(1);
+  EXPECT_EQ(dialer.dials, kept::PortProbes::kMaxRunning);
+  sim.advance(3 * kept::PortProbes::kTimeoutMs);
+  EXPECT_EQ(failed, all.size());
+}
+
+}  // namespace
+}  // namespace gatehouse::agent
