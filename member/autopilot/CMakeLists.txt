@@ -1,6 +1,6 @@
 # --autopilot and --join: the policies, and the code that gathers their input and executes their decisions.
 gatehouse_library(member_autopilot_policy COLD
-  SOURCES control.cc directory.cc file_identity.cc join_identity.cc join_policy.cc policy.cc sole_founder.cc
+  SOURCES control.cc directory.cc file_identity.cc founder_refusal.cc join_identity.cc join_policy.cc policy.cc
   DEPS common_base common_env member_membership proto_internal
   PRIVATE_DEPS common_codec member_json member_wal)
 gatehouse_library(member_autopilot COLD

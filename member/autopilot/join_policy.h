@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -56,10 +55,6 @@ struct JoinState {
   // What the data directory has.
   membership::HistoryReport data;
   bool intact = false;  // it is only out of date
-
-  // For sole_founder.h.
-  std::set<uint64_t> called_as;  // the member IDs that callers expect at this address
-  bool was_listed = false;       // by a caller, since this process started
 };
 
 struct JoinStep {

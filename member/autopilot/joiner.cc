@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "member/autopilot/founder_refusal.h"
 #include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
-#include "member/autopilot/sole_founder.h"
 #include "member/membership/history_file.h"
 #include "member/membership/ids.h"
 #include "member/membership/initial_cluster.h"
@@ -189,7 +189,9 @@ Status Joiner::read_flags() {
 
 void Joiner::prepare_sole_founding() {
   const membership::Member& self = founders_.emplace_back(*deps_.sole_founder);
+  state_.founder = true;
   state_.name = self.name;
+  state_.token = deps_.options.initial_cluster_token;
   state_.own_urls = self.peer_urls;
   state_.initial_cluster_id = membership::cluster_id({self.id});
 }
@@ -211,21 +213,22 @@ Status Joiner::listen() {
 }
 
 uint64_t Joiner::listening_ms() const {
-  if (deps_.sole_founder == nullptr) return dial_timeout_ms(deps_.options) + kJoinPollMs;
-  // etcd's first election takes half an election timeout on average.
+  const auto is_local = [](const member::Url& url) { return url.is_unix() || url.is_loopback(); };
+  if (deps_.sole_founder == nullptr ||
+      !std::ranges::all_of(deps_.options.initial_advertise_peer_urls, is_local)) {
+    return dial_timeout_ms(deps_.options) + kJoinPollMs;
+  }
+  // A local address refuses connections even while its member is down, so no peer is waiting for a
+  // timeout. Test suites start members here, and etcd's first election takes twice this on average.
   return std::max(kMinListeningMs,
                   static_cast<uint64_t>(deps_.options.election_timeout.count()) / 4);
 }
 
 void Joiner::note_caller(const http::Headers& request) {
-  const auto id_in = [&request](std::string_view header) {
-    return transport::parse_hex(request.get(header).value_or("")).value_or(0);
-  };
   const auto sender = transport::sender_of(request);
-  const uint64_t cluster = id_in("x-etcd-cluster-id");
-  if (!sender || cluster == 0) return;
-  learn(sender->urls, /*required=*/true, cluster);
-  if (state_.called_as.size() < kMaxPeerUrls) state_.called_as.insert(id_in("x-raft-to"));
+  const uint64_t cluster =
+      transport::parse_hex(request.get("x-etcd-cluster-id").value_or("")).value_or(0);
+  if (sender && cluster != 0) learn(sender->urls, /*required=*/true, cluster);
 }
 
 void Joiner::learn(const std::vector<std::string>& urls, bool required, uint64_t from_cluster) {
@@ -269,7 +272,6 @@ void Joiner::poll() {
     state_.peers.clear();
     for (const Poll::Answer& answer : answers) state_.peers.push_back(interpret(answer));
     if (urls_.size() > answers.size()) return timer_.arm(0);  // hear the new peers first
-    if (deps_.sole_founder != nullptr) return take(next_step_of_sole_founder(state_));
     std::vector<Poll::Target> members;
     for (const PeerView& peer : state_.peers) {
       if (peer.kind == PeerView::Kind::kMember) members.push_back({{peer.url}});
@@ -331,7 +333,6 @@ PeerView Joiner::interpret(const Poll::Answer& answer) {
       peer.members = std::move(*members);
       peer.confirmed = answer.response.confirmed();
     }
-    if (deps_.sole_founder != nullptr) return peer;  // it asks only its callers
     for (const membership::Member& each : peer.members) {
       learn(each.peer_urls, /*required=*/true, peer.cluster_id);
     }
@@ -345,7 +346,12 @@ void Joiner::decide() {
     if (!aliases.ok()) return take({JoinStep::Kind::kWait, aliases.status().message()});
     JoinState state = with_aliases(state_, *aliases);
     drop_strangers(state);
-    take(next_step(state));
+    JoinStep step = next_step(state);
+    if (deps_.sole_founder != nullptr && step.kind != JoinStep::Kind::kFound &&
+        !state.peers.empty()) {
+      step = {JoinStep::Kind::kWait, explain_refused_founding(state)};
+    }
+    take(step);
   };
   alias_finder_.find(state_.own_urls, possible_aliases(state_), on_aliases);
 }
@@ -362,7 +368,6 @@ void Joiner::take(const JoinStep& step) {
   switch (step.kind) {
     case JoinStep::Kind::kWait:
       applying_ = false;
-      state_.was_listed = state_.was_listed || step.member != nullptr;
       return wait(step.reason);
     case JoinStep::Kind::kKeepData:
       applying_ = false;
@@ -435,7 +440,7 @@ Result<member::InitialMembers> Joiner::adopt(const JoinStep& step) {
 void Joiner::wait(const std::string& reason) {
   reason_ = reason;
   const uint64_t now_ms = loop_.now_ms();
-  if ((state_.listened || state_.was_listed) && now_ms >= next_log_ms_) {
+  if (state_.listened && now_ms >= next_log_ms_) {
     next_log_ms_ = now_ms + kLogIntervalMs;
     if (deps_.sole_founder != nullptr) {
       LOG_ERROR(logger_, "refusing to found a second cluster", {"data-dir", deps_.options.data_dir},

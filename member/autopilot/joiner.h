@@ -5,7 +5,7 @@
 // other, lets the coordinator verify who is at a member's URL, and reveals the members that the
 // command line does not name, because they keep dialing.
 //
-// A sole founder uses it without --autopilot too, but then only founds or waits (sole_founder.h).
+// A sole founder uses it without --autopilot too, but waits wherever the policy does not found.
 //
 // Thread: that of its loop.
 #pragma once

@@ -34,8 +34,9 @@ class Founder(RemedyCase):
         founder.argv.pop()
 
         def refuses() -> bool:
-            self.assertIsNotNone(put(founder, "lost"))
-            return REFUSING in founder.log()
+            error = put(founder, "lost")
+            self.assertIsNotNone(error)
+            return "does not found a cluster" in error
         wait_for(refuses, "the founder to refuse")
         self.assertFalse(founder.data_dir.exists())
 
@@ -97,7 +98,7 @@ class Founder(RemedyCase):
         founder, peer = self.grown(2, cluster.server_binary(cluster.ETCD_34))
         founder.argv[0] = str(support.MEMBER_BINARY())
         self.start_empty(founder)
-        self.assertIn("stop that cluster's members and restart this member", founder.log())
+        self.assertIn("stop that cluster's members and restart this member", put(founder, "refused"))
         peer.kill()
         founder.stop()
         founder.start()
@@ -108,7 +109,7 @@ class Founder(RemedyCase):
         founder, identity = members[0], members.id_of(members[0])
         self.start_empty(founder)
         change_members(members[1], "member", "remove", identity)
-        wait_for(lambda: "listed it when it started" in put(founder, "refused"), "the founder to see its removal")
+        wait_for(lambda: "founded with the same flags" in put(founder, "refused"), "the founder to see its removal")
         printed = change_members(members[1], "member", "add", founder.name, f"--peer-urls={founder.peer_url}")
         wait_for(lambda: "the settings that `member add` printed" in put(founder, "refused"), "the founder to see its new entry")
         founder.stop()
@@ -121,6 +122,17 @@ class Founder(RemedyCase):
         founder.start()
         await_log(founder, "cluster ID mismatch")
         self.assertIsNone(put(founder, "new"))
+
+    def test_founds_with_a_new_token_beside_its_former_cluster(self) -> None:
+        founder, *former = self.grown()
+        wipe(founder)
+        founder.argv += ["--initial-cluster-token=new", "--election-timeout=8000"]  # long enough to be called
+        founder.start()
+        await_log(founder, "cluster ID mismatch")
+        for member in former:
+            member.kill()
+        self.assertIsNone(put(founder, "new"))
+        self.assertEqual(keys(founder), ["new"])
 
     def test_doctor_has_a_remedy_if_it_returns_before_its_restored_cluster(self) -> None:
         members = self.restored()

@@ -2,6 +2,7 @@
 
 import contextlib
 import queue
+import shutil
 import threading
 import time
 
@@ -253,7 +254,7 @@ def stranger_takes_one_address_of_a_shared_name(site):
     yield "it reads from its own", eventually(lambda: value_at(proxy) == b"own", 10), True
 
 
-def founder_loses_its_data_while_dns_is_silent(site):
+def grow_from_one(site):
     first, second = site.hosts[:2]
     urls = {first: f"http://{first.name}:2380", second: f"http://{second.address}:2380"}
 
@@ -265,6 +266,11 @@ def founder_loses_its_data_while_dns_is_silent(site):
     site.all_write()
     site.tool(site.members, "member", "add", f"m{second.number}", f"--peer-urls={urls[second]}")
     start(second, urls, "--initial-cluster-state=existing")
+
+
+def founder_loses_its_data_while_dns_is_silent(site):
+    first, second = site.hosts[:2]
+    grow_from_one(site)
     yield "the cluster forms", site.all_write(), True
     second.use_nameservers(SILENT_NAMESERVER)
     founder = site.members[0]
@@ -277,7 +283,29 @@ def founder_loses_its_data_while_dns_is_silent(site):
     site.members.remove(founder)  # etcd may have exited
 
 
+def founder_returns_empty_after_its_host_was_missing(site):
+    """Its peer's connection attempts go unanswered meanwhile, and are repeated only once a second."""
+    first = site.hosts[0]
+    grow_from_one(site)
+    yield "the cluster forms", site.all_write(), True
+    founder = site.members.pop(0)  # etcd may exit
+    founder.argv.append(f"--data-dir={first.directory}/empty")
+    refusals = 0
+    for absence_s in (3.1, 1.35, 1.6, 1.85):  # at different moments between two attempts
+        first.filter_input("tcp dport 2380 drop")
+        founder.kill()
+        shutil.rmtree(first.directory / "empty", ignore_errors=True)
+        time.sleep(absence_s)
+        founder.spawn()
+        eventually(lambda: "2380" in run(*first.launcher, "ss", "--listening", "--tcp", "--numeric") or not founder.alive())
+        first.filter_input()
+        refusals += not eventually(lambda: founder.get("/v3/kv/put", b'{"key":"aw=="}'), EXPOSURE_S)
+    yield "starts in which the founder acknowledges no write", refusals, 4
+    founder.kill()
+
+
 SCENARIOS = (address_is_reused_while_its_name_fails, address_is_reused_while_a_search_domain_fails, certificate_identifies_the_last_address,
              members_swap_addresses_while_dns_fails, members_swap_addresses_while_dns_is_stale,
              etcd_takes_the_address_of_the_leader, restored_stranger_takes_the_address_of_a_member,
-             stranger_takes_one_address_of_a_shared_name, founder_loses_its_data_while_dns_is_silent)
+             stranger_takes_one_address_of_a_shared_name, founder_loses_its_data_while_dns_is_silent,
+             founder_returns_empty_after_its_host_was_missing)

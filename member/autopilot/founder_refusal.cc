@@ -1,23 +1,13 @@
-#include "member/autopilot/sole_founder.h"
+#include "member/autopilot/founder_refusal.h"
 
 #include <algorithm>
 #include <string>
 
+#include "common/base/check.h"
 #include "member/autopilot/join_identity.h"
 
 namespace gatehouse::autopilot {
 namespace {
-
-// An entry with another name, in another cluster, belongs to a previous user of the address.
-const membership::Member* founder_entry(const JoinState& state, const PeerView& caller) {
-  const membership::Member* const by_url = own_entry(state, caller);
-  for (const membership::Member& each : caller.members) {
-    if (&each != by_url && !state.called_as.contains(each.id)) continue;
-    if (!each.started() || each.name == state.name || caller.cluster_id == state.initial_cluster_id)
-      return &each;
-  }
-  return nullptr;
-}
 
 std::string founder_rejoin_steps(const JoinState& state, const PeerView& caller,
                                  const membership::Member& entry) {
@@ -50,32 +40,25 @@ std::string founder_refusal(const std::string& evidence, const std::string& step
 
 }  // namespace
 
-JoinStep next_step_of_sole_founder(const JoinState& state) {
-  using enum JoinStep::Kind;
-  for (const PeerView& caller : state.peers) {
-    if (const membership::Member* entry = founder_entry(state, caller)) {
-      return {
-          kWait,
-          founder_refusal(caller.url + " lists it in cluster " + schema::id_text(caller.cluster_id),
-                          founder_rejoin_steps(state, caller, *entry)),
-          &caller, entry};
+std::string explain_refused_founding(const JoinState& state) {
+  CHECK(!state.peers.empty());
+  for (const PeerView& peer : state.peers) {
+    if (const membership::Member* entry = own_entry(state, peer)) {
+      return founder_refusal(peer.url + " lists it in cluster " + schema::id_text(peer.cluster_id),
+                             founder_rejoin_steps(state, peer, *entry));
     }
   }
   const std::string replace = "follow docs/recovery.md#replace-a-member";
-  for (const PeerView& caller : state.peers) {
-    const bool has_list = std::ranges::any_of(state.peers, [&caller](const PeerView& each) {
-      return each.cluster_id == caller.learned_from && !each.members.empty();
-    });
-    if (has_list) continue;
-    return {kWait, founder_refusal(caller.url + " has called it, and gives no member list" +
-                                       (caller.note.empty() ? "" : ": " + caller.note),
-                                   replace)};
+  for (const PeerView& peer : state.peers) {
+    if (peer.members.empty()) continue;
+    return founder_refusal(peer.url + " belongs to cluster " + schema::id_text(peer.cluster_id) +
+                               ", which was founded with the same flags",
+                           replace);
   }
-  // `member remove` is the first step of a replacement, and must not start an empty cluster.
-  if (state.was_listed)
-    return {kWait, founder_refusal("a cluster listed it when it started", replace)};
-  if (!state.listened) return {kWait, "looking for the cluster"};
-  return {kFound, ""};
+  const PeerView& peer = state.peers.front();
+  return founder_refusal("the cluster of " + peer.url + " has called it, and gives no member list" +
+                             (peer.note.empty() ? "" : ": " + peer.note),
+                         replace);
 }
 
 }  // namespace gatehouse::autopilot
