@@ -39,6 +39,18 @@ Status with_backup_progress(const std::string& title, const std::string& unit, W
   });
 }
 
+// An explicit --command-timeout replaces the limit for listings. Its usual few seconds would be too short.
+backup::Patience choose_patience(const Invocation& in) {
+  backup::Patience patience{.attempts = kS3Attempts};
+  if (in.flags.given("command-timeout")) {
+    const int64_t given_ms = in.flags.duration("command-timeout") / std::chrono::milliseconds(1);
+    patience.listing_ms =
+        std::max(patience.root_listing_ms, static_cast<uint64_t>(std::max<int64_t>(given_ms, 0)));
+  }
+  patience.root_listing_ms = patience.listing_ms;
+  return patience;
+}
+
 void warn_of_unreadable(const std::string& generation, const Status& error) {
   BackupReader::warn("skipping the unreadable generation " + generation + ": " + error.message());
 }
@@ -67,10 +79,10 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
                             "use export --from and import, as in docs/rollback.md#from-a-snapshot");
   }
   for (const std::string& warning : backup::target_warnings({location, endpoint})) warn(warning);
-  auto target = backup::open_target({location, endpoint}, kS3Attempts);
+  auto target = backup::open_target({location, endpoint}, choose_patience(in));
   GATEHOUSE_RETURN_IF_ERROR(target.status());
   target_ = *std::move(target);
-  const Waiting waiting("listing the backup");
+  const ProgressBar waiting("listing the backup", 0, "", ProgressBar::kAlsoInLogs);
   auto catalog = backup::read_catalog(*target_, &unreadable_);
   GATEHOUSE_RETURN_IF_ERROR(catalog.status());
   const std::string& wanted = in.flags.text("generation");

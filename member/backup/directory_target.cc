@@ -143,7 +143,7 @@ class DirectoryTarget final : public Target {
         });
   }
 
-  Result<Listing> list(const std::string& directory) override {
+  Result<Listing> list(const std::string& directory, const std::string& /*start_after*/) override {
     auto entries = run<Result<Listing>>(directory, kChunkBytes, list_with_linked_generations);
     if (entries.status().code() == StatusCode::kNotFound) return Listing();
     return entries;

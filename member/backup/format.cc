@@ -229,6 +229,12 @@ std::string SnapshotName::part_path(const std::string& generation, uint64_t numb
          padded(writer) + "-" + padded(number) + ".part";
 }
 
+std::string name_before(uint64_t index) {
+  // A number with more than kNameDigits sorts in its place only among those that start with 0.
+  const std::string name = padded(index);
+  return index > 0 && name.starts_with('0') ? name : "";
+}
+
 std::string generation_name(uint64_t time_ms, uint64_t random) {
   constexpr uint64_t kEightDigits = 100'000'000;
   return format_basic_time(time_ms) + "-" + padded(random % kEightDigits).substr(kNameDigits - 8);

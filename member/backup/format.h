@@ -123,6 +123,9 @@ struct SnapshotName {
   friend bool operator==(const SnapshotName&, const SnapshotName&) = default;
 };
 
+// Sorts before every name that starts with `index` or a higher number.
+std::string name_before(uint64_t index);
+
 std::string generation_name(uint64_t time_ms, uint64_t random);
 bool is_generation_name(std::string_view name);
 inline std::string head_path(const std::string& generation) { return generation + "/head"; }

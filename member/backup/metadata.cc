@@ -67,6 +67,22 @@ Result<ManifestBody> decode_manifest_body(std::string_view bytes) {
   return body;
 }
 
+Floors Floors::combined_with(const Floors& other) const {
+  return {std::max(log, other.log), std::max(snapshots, other.snapshots),
+          std::max(archive, other.archive)};
+}
+
+std::string encode_floors(const Floors& floors) {
+  std::string out;
+  append_numbers(out, {floors.log, floors.snapshots, floors.archive});
+  return out;
+}
+
+Floors decode_floors(std::string_view bytes) {
+  std::array<uint64_t, 3> fields{};
+  return take_numbers(bytes, fields) ? Floors{fields[0], fields[1], fields[2]} : Floors();
+}
+
 std::string encode_checkpoints(const std::vector<Checkpoint>& checkpoints) {
   std::string out;
   for (const Checkpoint& each : checkpoints) {

@@ -45,6 +45,22 @@ struct ManifestBody {
 std::string encode_manifest_body(const ManifestBody& body);
 Result<ManifestBody> decode_manifest_body(std::string_view bytes);
 
+// The body of a check: where the listings of a generation can start. Everything with a lower number
+// at the start of its name has been deleted. In a versioned bucket each such object has left a
+// delete marker, which the server would have to read.
+struct Floors {
+  uint64_t log = 0;
+  uint64_t snapshots = 0;  // and their parts
+  uint64_t archive = 0;
+
+  // Floors only rise, so the higher of two is also true.
+  Floors combined_with(const Floors& other) const;
+  friend bool operator==(const Floors&, const Floors&) = default;
+};
+std::string encode_floors(const Floors& floors);
+// Zero if the body is invalid, or empty as it is up to 0.4.0.
+Floors decode_floors(std::string_view bytes);
+
 // The end of a segment as it was first written, with its hash of the changes.
 struct Checkpoint {
   uint64_t index = 0;

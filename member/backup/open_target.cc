@@ -37,12 +37,13 @@ std::vector<std::string> target_warnings(const TargetOptions& options) {
   return config.ok() ? find_ignored_settings(*config) : std::vector<std::string>();
 }
 
-Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts) {
+Result<std::unique_ptr<Target>> open_target(const TargetOptions& options,
+                                            const Patience& patience) {
   GATEHOUSE_RETURN_IF_ERROR(check_target(options));
   if (!options.location.starts_with(kS3Scheme)) return open_directory_target(options.location);
   Result<S3Config> config = s3_config_of_process(options);
   GATEHOUSE_RETURN_IF_ERROR(config.status());
-  return open_s3_target(*std::move(config), attempts);
+  return open_s3_target(*std::move(config), patience);
 }
 
 }  // namespace gatehouse::backup

@@ -13,8 +13,8 @@ Status check_target(const TargetOptions& options);
 // Describes the settings of an S3 profile that the target ignores.
 std::vector<std::string> target_warnings(const TargetOptions& options);
 
-// Fails like check_target(), and does not access the target. `attempts` is how often
-// an S3 request is sent if it fails for a transient reason.
-Result<std::unique_ptr<Target>> open_target(const TargetOptions& options, int attempts = 1);
+// Fails like check_target(), and does not access the target.
+Result<std::unique_ptr<Target>> open_target(const TargetOptions& options,
+                                            const Patience& patience = {});
 
 }  // namespace gatehouse::backup

@@ -27,7 +27,8 @@ class Target {
   // NotFound only if the object does not exist. `expected_bytes` sets the time limit.
   virtual Result<std::string> get(const std::string& path, size_t expected_bytes) = 0;
   // The direct children, in any order; none if the directory does not exist. "" is the root.
-  virtual Result<Listing> list(const std::string& directory) = 0;
+  // Names that do not sort after `start_after` may be omitted.
+  virtual Result<Listing> list(const std::string& directory, const std::string& start_after) = 0;
   // OK if the object does not exist.
   virtual Status remove(const std::string& path) = 0;
   // Calls in flight and all later ones fail immediately.
@@ -55,5 +56,14 @@ inline bool is_unreadable(const Status& status) {
 
 // How long a transfer may show no progress: 5 s, plus 1 s per 128 kB.
 inline uint64_t transfer_timeout_ms(size_t bytes) { return 5'000 + bytes / 128; }
+
+// How long an S3 target keeps trying. The defaults are a member's.
+struct Patience {
+  int attempts = 1;  // see S3Client
+  // A server sends nothing while it skips the delete markers of a versioned bucket.
+  uint64_t listing_ms = 600'000;
+  // The log is not shipped while a member lists the generations.
+  uint64_t root_listing_ms = transfer_timeout_ms(size_t{1} << 20);
+};
 
 }  // namespace gatehouse::backup

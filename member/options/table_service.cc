@@ -239,7 +239,7 @@ OptionList backups() {
       {"backup-s3-endpoint", Type::kString, "", group,
        "URL of the S3 server; defaults to AWS_ENDPOINT_URL, or Amazon S3"},
       {"backup-s3-sse", Type::kString, "", group,
-       "server-side encryption, AES256 or aws:kms; defaults to the bucket's setting"},
+       "server-side encryption, AES256, aws:kms or aws:kms:dsse; defaults to the bucket's setting"},
       {"backup-s3-kms-key-id", Type::kString, "", group, "KMS key for server-side encryption"},
   };
 }

@@ -10,6 +10,7 @@ import json
 import os
 import threading
 import time
+import urllib.parse
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import pairs, put, wait_for_backup
@@ -168,6 +169,58 @@ class MinIO(Buckets, backup_support.Case):
             self.s3.put_object(Bucket="backups", Key=f"a b+c/0&{i}")
         self.member().stop()
         self.assertEqual(len(self.generations()), 1)
+
+
+class OldVersionedBucket(backup_support.Case):
+    """A month's delete markers precede the first segment and the first part. The mock takes 15 s for a listing that passes them."""
+
+    def setUp(self):
+        super().setUp()
+        self.server = S3Server()
+        self.addCleanup(self.server.stop)
+        self.target, self.environment = "s3://backups/prod", self.server.environment
+        self.slow_listings = []
+
+    def add_markers(self, directories):
+        def skip_markers(request, _):
+            query = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(request.path).query))
+            if query.get("prefix", "").endswith(directories) and not {"start-after", "continuation-token"} & set(query):
+                self.slow_listings.append(query["prefix"])
+                time.sleep(15)
+        self.server.fault = skip_markers
+
+    def test_members_and_commands_do_not_pass_the_markers(self):
+        member = self.member("--backup-snapshot-interval=2s", "--backup-retention=1s")
+
+        def expire_the_present_snapshots():
+            present = {key for key in dict(self.server.objects) if key.endswith(".snapshot")}
+            wait_for(lambda: put(member, "k") and not present & set(dict(self.server.objects)), "snapshots to expire")
+        for _ in range(2):
+            expire_the_present_snapshots()
+        member.stop()
+        self.add_markers(("/log/", "/parts/"))
+        member.start()
+        expire_the_present_snapshots()
+        wait_for_backup(member, put(member, "last"))
+        expected = pairs(member)
+        member.kill()
+        self.tool("backup", "prune", self.target, "--yes")
+        self.assertIn("intact", self.tool("backup", "verify", self.target))
+        self.assertEqual(pairs(self.restored()), expected)
+        self.assertEqual(self.slow_listings, [])
+
+    def test_a_restore_waits_where_no_start_is_recorded(self):
+        member = self.member()
+        wait_for_backup(member, put(member, "k"))
+        expected = pairs(member)
+        member.kill()
+        del self.server.objects[next(key for key in self.server.objects if key.endswith("/check"))]
+        self.add_markers("/log/")
+        self.assertRegex(self.restore(member), r"listing the backup +\d+ s")
+        self.assertEqual(len(self.slow_listings), 1)
+        self.server.fault = lambda request, body: None
+        member.start()
+        self.assertEqual(pairs(member), expected)
 
 
 class Signatures(backup_support.Case):

@@ -114,7 +114,7 @@ def error(status, code):
 def listing(objects, query, page_keys):
     prefix = query.get("prefix", "")
     children = {prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in objects if key.startswith(prefix)}
-    names = sorted(name for name in children if name > query.get("continuation-token", ""))
+    names = sorted(name for name in children if name > query.get("continuation-token", query.get("start-after", "")))
     xml = "".join(f"<CommonPrefixes><Prefix>{escape(name)}</Prefix></CommonPrefixes>" if name.endswith("/") else
                   f"<Contents><Key>{escape(name)}</Key><Size>{len(objects[name])}</Size></Contents>"
                   for name in names[:page_keys])

@@ -15,11 +15,13 @@ size_t first_segment_past(const std::vector<SegmentName>& segments, uint64_t ind
 }
 
 Status add_snapshots(Target& target, Generation& generation, bool archived) {
-  Result<std::vector<SnapshotName>> snapshots = list_snapshots(target, generation.name, archived);
+  const uint64_t floor = archived ? generation.floors.archive : generation.floors.snapshots;
+  Result<std::vector<SnapshotName>> snapshots =
+      list_snapshots(target, generation.name, archived, floor);
   GATEHOUSE_RETURN_IF_ERROR(snapshots.status());
   (archived ? generation.archive : generation.snapshots) = *std::move(snapshots);
   const std::string directory = generation.name + (archived ? "/archive" : "/parts");
-  const Result<Listing> parts = target.list(directory);
+  const Result<Listing> parts = target.list(directory, name_before(floor));
   GATEHOUSE_RETURN_IF_ERROR(parts.status());
   for (const env::DirectoryEntry& entry : *parts) {
     std::optional<SnapshotName> owner = SnapshotName::parse_part(entry.name);
@@ -31,9 +33,16 @@ Status add_snapshots(Target& target, Generation& generation, bool archived) {
   return {};
 }
 
+// Whether a segment continues the first snapshot, or none needs to.
+bool has_start_of_log(const Generation& generation) {
+  if (generation.snapshots.empty()) return true;
+  const uint64_t index = generation.snapshots.front().point.index;
+  return index >= generation.head.last.index || generation.find_segment(index).has_value();
+}
+
 Point listed_end(Target& target, const std::string& generation) {
   const auto snapshots = list_snapshots(target, generation);
-  const auto segments = list_segments(target, generation);
+  const auto segments = list_segments(target, generation, 0);
   if (!snapshots.ok() || !segments.ok()) return {};
   const Point snapshot = snapshots->empty() ? Point() : snapshots->back().point;
   return segments->empty() || segments->back().last.index < snapshot.index ? snapshot
@@ -116,6 +125,27 @@ std::vector<Point> Generation::points_at(uint64_t time_ms) const {
   return found;
 }
 
+uint64_t Generation::log_floor_for(uint64_t index) const {
+  uint64_t floor = std::min(index, head.last.index);
+  for (size_t i = first_segment_past(segments, index); i < segments.size(); ++i) {
+    floor = std::min(floor, segments[i].after_index);
+  }
+  return floor;
+}
+
+Floors Generation::highest_floors() const {
+  if (snapshots.empty()) return floors;
+  const uint64_t first = snapshots.front().point.index;
+  Floors lowest{log_floor_for(first), first, archive.empty() ? 0 : archive.front().point.index};
+  for (const SegmentName& segment : segments)
+    lowest.log = std::min(lowest.log, segment.after_index);
+  for (const Part& part : parts) {
+    uint64_t& floor = part.owner.archived ? lowest.archive : lowest.snapshots;
+    floor = std::min(floor, part.owner.point.index);
+  }
+  return floors.combined_with(lowest);
+}
+
 Header effective_head(const Header& first, const Header& second) {
   return second.after == first.last && second.writer == first.writer &&
                  second.last.index > first.last.index
@@ -143,8 +173,15 @@ Result<Label> read_label(Target& target, const std::string& generation) {
   return label;
 }
 
+Result<Floors> read_floors(Target& target, const std::string& generation) {
+  const Result<Object> object = read_object(target, Kind::kCheck, check_path(generation));
+  if (is_damage(object.status()) || is_unreadable(object.status())) return Floors();
+  GATEHOUSE_RETURN_IF_ERROR(object.status());
+  return decode_floors(object->body);
+}
+
 Result<std::vector<std::string>> list_generations(Target& target) {
-  const Result<Listing> entries = target.list("");
+  const Result<Listing> entries = target.list("", "");
   GATEHOUSE_RETURN_IF_ERROR(entries.status());
   std::vector<std::string> names;
   for (const env::DirectoryEntry& entry : *entries) {
@@ -155,8 +192,9 @@ Result<std::vector<std::string>> list_generations(Target& target) {
 }
 
 Result<std::vector<SnapshotName>> list_snapshots(Target& target, const std::string& generation,
-                                                 bool archived) {
-  const Result<Listing> entries = target.list(generation + (archived ? "/archive" : "/snapshots"));
+                                                 bool archived, uint64_t floor) {
+  const Result<Listing> entries =
+      target.list(generation + (archived ? "/archive" : "/snapshots"), name_before(floor));
   GATEHOUSE_RETURN_IF_ERROR(entries.status());
   std::vector<SnapshotName> snapshots;
   for (const env::DirectoryEntry& entry : *entries) {
@@ -170,8 +208,9 @@ Result<std::vector<SnapshotName>> list_snapshots(Target& target, const std::stri
   return snapshots;
 }
 
-Result<std::vector<SegmentName>> list_segments(Target& target, const std::string& generation) {
-  const Result<Listing> entries = target.list(generation + "/log");
+Result<std::vector<SegmentName>> list_segments(Target& target, const std::string& generation,
+                                               uint64_t floor) {
+  const Result<Listing> entries = target.list(generation + "/log", name_before(floor));
   GATEHOUSE_RETURN_IF_ERROR(entries.status());
   std::vector<SegmentName> segments;
   for (const env::DirectoryEntry& entry : *entries) {
@@ -188,8 +227,8 @@ Result<std::vector<SegmentName>> list_segments(Target& target, const std::string
 
 // Objects are read in the reverse of the order in which they are written, so that a running
 // member does not make any of them appear to be missing.
-Result<Generation> read_generation(Target& target, const std::string& name) {
-  Generation generation{name};
+Result<Generation> read_generation(Target& target, const std::string& name, const Floors& floors) {
+  Generation generation{.name = name, .floors = floors};
   const Result<Object> head = read_object(target, Kind::kHead, head_path(name));
   generation.head_status = head.status();
   if (head.ok()) {
@@ -206,11 +245,26 @@ Result<Generation> read_generation(Target& target, const std::string& name) {
   generation.label = *std::move(label);
   GATEHOUSE_RETURN_IF_ERROR(add_snapshots(target, generation, /*archived=*/true));
   GATEHOUSE_RETURN_IF_ERROR(add_snapshots(target, generation, /*archived=*/false));
-  Result<std::vector<SegmentName>> segments = list_segments(target, name);
+  Result<std::vector<SegmentName>> segments = list_segments(target, name, floors.log);
   GATEHOUSE_RETURN_IF_ERROR(segments.status());
   generation.segments = *std::move(segments);
   for (const SegmentName& segment : generation.segments) generation.bytes += segment.bytes;
   return generation;
+}
+
+Result<Generation> read_generation(Target& target, const std::string& name) {
+  Result<Floors> floors = read_floors(target, name);
+  GATEHOUSE_RETURN_IF_ERROR(floors.status());
+  // Manifests and archived snapshots are few, so those are always listed from the start.
+  floors->archive = 0;
+  if (*floors == Floors()) return read_generation(target, name, *floors);
+  const Result<std::vector<SnapshotName>> snapshots = list_snapshots(target, name);
+  GATEHOUSE_RETURN_IF_ERROR(snapshots.status());
+  if (snapshots->empty() || snapshots->front().point.index >= floors->snapshots) {
+    Result<Generation> generation = read_generation(target, name, *floors);
+    if (!generation.ok() || has_start_of_log(*generation)) return generation;
+  }
+  return read_generation(target, name, Floors());
 }
 
 bool UnreadableGeneration::may_outlast(uint64_t time_ms) const {

@@ -35,6 +35,7 @@ struct Generation {
   Label label;
   uint64_t bytes = 0;
   std::string writer;  // name and client URLs of the member that wrote the head, if recorded
+  Floors floors;       // where its listings started
 
   // The latest point that was written. Objects that lead to it may be missing.
   Point end() const;
@@ -54,6 +55,11 @@ struct Generation {
   // it was set back.
   std::vector<Point> points_at(uint64_t time_ms) const;
 
+  // The highest floor of the log that keeps the segments after `index`, written or not.
+  uint64_t log_floor_for(uint64_t index) const;
+  // The highest floors that keep all of its objects.
+  Floors highest_floors() const;
+
   // Unknown histories are never the same.
   bool same_history(const Generation& other) const {
     return label.history.known() && label.history.id == other.label.history.id;
@@ -70,12 +76,18 @@ Header effective_head(const Header& first, const Header& second);
 Result<Header> read_latest_head(Target& target, const std::string& generation, const Header& first);
 // Zero if the object is missing or damaged.
 Result<Label> read_label(Target& target, const std::string& generation);
+// Zero if the check is missing or cannot be read.
+Result<Floors> read_floors(Target& target, const std::string& generation);
 
 // Sorted by name, which starts with the creation time.
 Result<std::vector<std::string>> list_generations(Target& target);
 Result<std::vector<SnapshotName>> list_snapshots(Target& target, const std::string& generation,
-                                                 bool archived = false);
-Result<std::vector<SegmentName>> list_segments(Target& target, const std::string& generation);
+                                                 bool archived = false, uint64_t floor = 0);
+Result<std::vector<SegmentName>> list_segments(Target& target, const std::string& generation,
+                                               uint64_t floor);
+// May omit the objects below the floors. Its cost does not depend on how many were deleted there.
+Result<Generation> read_generation(Target& target, const std::string& name, const Floors& floors);
+// Also finds restore points below the recorded floors, which an operator may have undeleted.
 Result<Generation> read_generation(Target& target, const std::string& name);
 
 struct UnreadableGeneration {

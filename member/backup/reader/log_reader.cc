@@ -40,7 +40,8 @@ std::vector<SegmentName> LogReader::candidates(uint64_t index) const {
 Result<Segment> LogReader::next(const Point& point) {
   Result<Segment> segment = choose(point);
   if (!is_damage(segment.status())) return segment;
-  Result<std::vector<SegmentName>> segments = list_segments(target_, generation_.name);
+  Result<std::vector<SegmentName>> segments =
+      list_segments(target_, generation_.name, generation_.floors.log);
   GATEHOUSE_RETURN_IF_ERROR(segments.status());
   generation_.segments = *std::move(segments);
   index_segments();

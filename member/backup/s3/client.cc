@@ -34,8 +34,8 @@ S3Client::S3Client(const S3Config& config, S3Transport& transport, int attempts)
       credentials_(config, transport),
       signing_{config.region} {}
 
-Result<httpio::Response> S3Client::send(const S3Request& request, size_t bytes) {
-  Result<httpio::Response> response = send_with_retries(request, transfer_timeout_ms(bytes));
+Result<httpio::Response> S3Client::send(const S3Request& request, uint64_t timeout_ms) {
+  Result<httpio::Response> response = send_with_retries(request, timeout_ms);
   if (response.ok()) return response;
   return response.status().with_context(request.method + " s3://" + config_.bucket + "/" +
                                         request.key);

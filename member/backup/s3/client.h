@@ -21,9 +21,9 @@ class S3Client {
   // 4 s of backoff per attempt. The configuration and the transport outlive the client.
   S3Client(const S3Config& config, S3Transport& transport, int attempts);
 
-  // Returns a 2xx response, or 416 for a GET. `bytes` sets the time limit. See S3Error for the
-  // codes.
-  Result<httpio::Response> send(const S3Request& request, size_t bytes);
+  // Returns a 2xx response, or 416 for a GET. An attempt fails after `timeout_ms` without
+  // progress. See S3Error for the codes.
+  Result<httpio::Response> send(const S3Request& request, uint64_t timeout_ms);
 
  private:
   struct Signing {

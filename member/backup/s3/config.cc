@@ -30,9 +30,19 @@ std::string first_set(std::initializer_list<std::string_view> values) {
   return {};
 }
 
+// Each of Amazon's partitions has its own domain and its own accounts.
+std::string amazon_domain(std::string_view region) {
+  constexpr std::pair<const char*, const char*> kPartitions[] = {
+      {"cn-", "amazonaws.com.cn"}, {"eusc-", "amazonaws.eu"},     {"eu-isoe-", "cloud.adc-e.uk"},
+      {"us-iso-", "c2s.ic.gov"},   {"us-isob-", "sc2s.sgov.gov"}, {"us-isof-", "csp.hci.ic.gov"}};
+  for (const auto& [prefix, domain] : kPartitions) {
+    if (region.starts_with(prefix)) return domain;
+  }
+  return "amazonaws.com";
+}
+
 S3Endpoint amazon_endpoint(const std::string& service, const std::string& region) {
-  const std::string host =
-      service + "." + region + ".amazonaws.com" + (region.starts_with("cn-") ? ".cn" : "");
+  const std::string host = service + "." + region + "." + amazon_domain(region);
   return {"https://" + host + ":443", host, ""};
 }
 
@@ -83,11 +93,13 @@ std::string region_of_profile(const CredentialSettings& settings) {
 Status set_encryption(const TargetOptions& options, S3Config& config) {
   config.kms_key_id = options.s3_kms_key_id;
   config.sse = first_set({options.s3_sse, config.kms_key_id.empty() ? "" : "aws:kms"});
-  if (!config.sse.empty() && config.sse != "AES256" && config.sse != "aws:kms") {
-    return invalid_argument("--backup-s3-sse must be AES256 or aws:kms");
+  const bool uses_kms = config.sse == "aws:kms" || config.sse == "aws:kms:dsse";
+  if (!config.sse.empty() && config.sse != "AES256" && !uses_kms) {
+    return invalid_argument("--backup-s3-sse must be AES256, aws:kms or aws:kms:dsse");
   }
-  if (!config.kms_key_id.empty() && config.sse != "aws:kms") {
-    return invalid_argument("--backup-s3-kms-key-id requires --backup-s3-sse aws:kms");
+  if (!config.kms_key_id.empty() && !uses_kms) {
+    return invalid_argument(
+        "--backup-s3-kms-key-id requires --backup-s3-sse aws:kms or aws:kms:dsse");
   }
   if (!is_header_safe(config.kms_key_id)) {
     return invalid_argument("--backup-s3-kms-key-id contains an invalid character");
@@ -133,7 +145,7 @@ S3Endpoint S3Config::bucket_endpoint(const std::string& bucket_region) const {
 
 bool S3Config::accepts_region(std::string_view other) const {
   if (custom_endpoint) return is_simple_name(other);
-  return is_dns_label(other) && other.starts_with("cn-") == region.starts_with("cn-");
+  return is_dns_label(other) && amazon_domain(other) == amazon_domain(region);
 }
 
 Result<S3Endpoint> S3Config::sts_endpoint() const {

@@ -12,7 +12,8 @@ using httpio::OneRequest;
 using httpio::Response;
 
 constexpr int kPartialContent = 206;
-constexpr size_t kListPageBytes = size_t{1} << 20;
+constexpr int kPageAttempts = 4;
+constexpr uint64_t kPageBackoffMs = 100;
 
 std::optional<size_t> total_size_of_range(const Response& response) {
   const std::string_view range = response.headers.get("content-range").value_or("");
@@ -21,10 +22,11 @@ std::optional<size_t> total_size_of_range(const Response& response) {
 
 class S3Target final : public Target {
  public:
-  S3Target(S3Config config, int attempts, std::unique_ptr<S3Transport> transport)
+  S3Target(S3Config config, const Patience& patience, std::unique_ptr<S3Transport> transport)
       : config_(std::move(config)),
+        patience_(patience),
         transport_(std::move(transport)),
-        client_(config_, *transport_, attempts) {}
+        client_(config_, *transport_, patience.attempts) {}
 
   // The client would wait for a refresh of the credentials.
   ~S3Target() override { transport_->cancel(); }
@@ -35,7 +37,7 @@ class S3Target final : public Target {
     if (!config_.kms_key_id.empty()) {
       request.headers["x-amz-server-side-encryption-aws-kms-key-id"] = config_.kms_key_id;
     }
-    return client_.send(request, request.body.size()).status();
+    return client_.send(request, transfer_timeout_ms(request.body.size())).status();
   }
 
   // Reads in ranges, because one large request can make a segment exceed the client's limit.
@@ -45,7 +47,7 @@ class S3Target final : public Target {
     while (bytes.size() <= kMaxObjectBytes) {
       request.headers["range"] = "bytes=" + std::to_string(bytes.size()) + "-" +
                                  std::to_string(bytes.size() + OneRequest::kMaxBodyBytes - 1);
-      Result<Response> response = client_.send(request, expected_bytes);
+      Result<Response> response = client_.send(request, transfer_timeout_ms(expected_bytes));
       if (response.status().code() == StatusCode::kPermissionDenied) {
         return explain_denied_get(request.key, response.status());
       }
@@ -61,12 +63,15 @@ class S3Target final : public Target {
     return data_loss(path + " is too large");
   }
 
-  Result<Listing> list(const std::string& directory) override {
-    return list_prefix(config_.prefix + directory + (directory.empty() ? "" : "/"));
+  Result<Listing> list(const std::string& directory, const std::string& start_after) override {
+    if (directory.empty())
+      return list_prefix(config_.prefix, start_after, patience_.root_listing_ms);
+    return list_prefix(config_.prefix + directory + "/", start_after, patience_.listing_ms);
   }
 
   Status remove(const std::string& path) override {
-    const Status status = client_.send({"DELETE", config_.prefix + path}, 0).status();
+    const Status status =
+        client_.send({"DELETE", config_.prefix + path}, transfer_timeout_ms(0)).status();
     return status.code() == StatusCode::kNotFound ? Status() : status;
   }
 
@@ -74,33 +79,47 @@ class S3Target final : public Target {
 
  private:
   // Names are relative to the last "/" of the prefix.
-  Result<Listing> list_prefix(const std::string& prefix) {
-    const std::string location = "s3://" + config_.bucket + "/" + prefix;
+  Result<Listing> list_prefix(const std::string& prefix, const std::string& start_after,
+                              uint64_t timeout_ms) {
     S3Request request{"GET", "", {{"delimiter", "/"}, {"list-type", "2"}, {"prefix", prefix}}};
+    if (!start_after.empty()) request.query["start-after"] = prefix + start_after;
     Listing entries;
     std::set<std::string> tokens;
     while (true) {
-      const Result<Response> response = client_.send(request, kListPageBytes);
+      const Result<S3Page> page = read_page(request, prefix, timeout_ms);
+      GATEHOUSE_RETURN_IF_ERROR(page.status());
+      entries.insert(entries.end(), page->entries.begin(), page->entries.end());
+      if (page->next_token.empty()) return entries;
+      if (!tokens.insert(page->next_token).second) {
+        return unavailable(url_of(prefix) + ": the server repeats a page of the listing");
+      }
+      request.query.erase("start-after");
+      request.query["continuation-token"] = page->next_token;
+    }
+  }
+
+  // A server that fails after it has sent the status 200 leaves the XML incomplete.
+  Result<S3Page> read_page(const S3Request& request, const std::string& prefix,
+                           uint64_t timeout_ms) {
+    for (int attempt = 1;; ++attempt) {
+      const Result<Response> response = client_.send(request, timeout_ms);
       if (response.status().code() == StatusCode::kNotFound) {
         return invalid_argument(response.status().message() +
                                 " (the endpoint must not contain the bucket's name)");
       }
       GATEHOUSE_RETURN_IF_ERROR(response.status());
-      const Result<S3Page> page =
-          parse_s3_page(response->body, prefix.substr(0, prefix.rfind('/') + 1));
-      GATEHOUSE_RETURN_IF_ERROR(page.status().with_context(location));
-      entries.insert(entries.end(), page->entries.begin(), page->entries.end());
-      if (page->next_token.empty()) return entries;
-      if (!tokens.insert(page->next_token).second) {
-        return unavailable(location + ": the server repeats a page of the listing");
-      }
-      request.query["continuation-token"] = page->next_token;
+      Result<S3Page> page = parse_s3_page(response->body, prefix.substr(0, prefix.rfind('/') + 1));
+      if (page.ok()) return page;
+      if (attempt == kPageAttempts) return page.status().with_context(url_of(prefix));
+      transport_->back_off(kPageBackoffMs << attempt);
     }
   }
 
+  std::string url_of(const std::string& key) const { return "s3://" + config_.bucket + "/" + key; }
+
   // If s3:ListBucket is granted only for a prefix, a server may answer 403 for a missing key.
   Status explain_denied_get(const std::string& key, const Status& denied) {
-    const Result<Listing> entries = list_prefix(key);
+    const Result<Listing> entries = list_prefix(key, "", patience_.root_listing_ms);
     if (entries.status().code() == StatusCode::kPermissionDenied) {
       return {denied.code(), denied.message() + " (grant s3:GetObject and s3:ListBucket)"};
     }
@@ -109,24 +128,25 @@ class S3Target final : public Target {
     for (const env::DirectoryEntry& entry : *entries) {
       if (entry.name == name && !entry.directory) return denied;
     }
-    return not_found("s3://" + config_.bucket + "/" + key + " does not exist");
+    return not_found(url_of(key) + " does not exist");
   }
 
   const S3Config config_;
+  const Patience patience_;
   const std::unique_ptr<S3Transport> transport_;
   S3Client client_;
 };
 
 }  // namespace
 
-std::unique_ptr<Target> open_s3_target(S3Config config, int attempts) {
+std::unique_ptr<Target> open_s3_target(S3Config config, const Patience& patience) {
   std::unique_ptr<S3Transport> transport = make_s3_transport(config.ca_file);
-  return open_s3_target(std::move(config), attempts, std::move(transport));
+  return open_s3_target(std::move(config), patience, std::move(transport));
 }
 
-std::unique_ptr<Target> open_s3_target(S3Config config, int attempts,
+std::unique_ptr<Target> open_s3_target(S3Config config, const Patience& patience,
                                        std::unique_ptr<S3Transport> transport) {
-  return std::make_unique<S3Target>(std::move(config), attempts, std::move(transport));
+  return std::make_unique<S3Target>(std::move(config), patience, std::move(transport));
 }
 
 }  // namespace gatehouse::backup

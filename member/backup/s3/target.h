@@ -8,9 +8,9 @@
 namespace gatehouse::backup {
 
 // Starts one thread for the connections. Missing credentials or CA certificates fail each call
-// until they appear. See S3Client for `attempts`.
-std::unique_ptr<Target> open_s3_target(S3Config config, int attempts);
-std::unique_ptr<Target> open_s3_target(S3Config config, int attempts,
+// until they appear.
+std::unique_ptr<Target> open_s3_target(S3Config config, const Patience& patience);
+std::unique_ptr<Target> open_s3_target(S3Config config, const Patience& patience,
                                        std::unique_ptr<S3Transport> transport);
 
 }  // namespace gatehouse::backup

@@ -7,11 +7,13 @@
 
 namespace gatehouse::backup {
 
-std::string Verdict::encode() const {
-  return encode_object(Kind::kCheck, {.written_ms = time_ms,
-                                      .last = passed,
-                                      .after = {.index = snapshot_index},
-                                      .bytes = static_cast<uint64_t>(state)});
+std::string Verdict::encode(const Floors& floors) const {
+  return encode_object(Kind::kCheck,
+                       {.written_ms = time_ms,
+                        .last = passed,
+                        .after = {.index = snapshot_index},
+                        .bytes = static_cast<uint64_t>(state)},
+                       encode_floors(floors));
 }
 
 Verdict Verdict::decode(const Header& header) {

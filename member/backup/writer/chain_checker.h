@@ -21,7 +21,8 @@ struct Verdict {
   uint64_t snapshot_index = 0;  // where the chain starts
   uint64_t time_ms = 0;
 
-  std::string encode() const;
+  // The whole object.
+  std::string encode(const Floors& floors) const;
   static Verdict decode(const Header& header);
   friend bool operator==(const Verdict&, const Verdict&) = default;
 };

@@ -34,7 +34,9 @@ class PacedTarget final : public Target {
   Status put(const std::string& path, std::string bytes) override {
     return target_.put(path, std::move(bytes));
   }
-  Result<Listing> list(const std::string& directory) override { return target_.list(directory); }
+  Result<Listing> list(const std::string& directory, const std::string& start_after) override {
+    return target_.list(directory, start_after);
+  }
   Status remove(const std::string& path) override { return target_.remove(path); }
   void cancel() override { target_.cancel(); }
 
@@ -43,6 +45,11 @@ class PacedTarget final : public Target {
   Source& source_;
   uint64_t unpaced_bytes_ = 0;
 };
+
+bool reaches_head(const Generation& generation) {
+  const std::vector<Window> windows = generation.windows();
+  return !windows.empty() && windows.back().last.index >= generation.head.last.index;
+}
 
 }  // namespace
 
@@ -63,7 +70,8 @@ Status Maintainer::check_if_due(const ShipperState& shipper, uint64_t snapshot_i
     checker_.reset();
     merger_.emplace(*target_, merge_batch(options_));
     verdict_ = stored_ = {};
-    snapshot_index_ = 0;
+    snapshot_index_ = recent_log_floor_ = 0;
+    floors_ = {};
     others_.clear();
     next_watch_ms_ = 0;
   }
@@ -118,7 +126,7 @@ Status Maintainer::check() {
   verdict_ = verdict;
   verdict_ms_ = source_.steady_ms();
   next_store_ms_ = verdict_ms_ + kRewriteIntervalMs;
-  const Status stored = target_->put(check_path(generation_), verdict.encode());
+  const Status stored = target_->put(check_path(generation_), verdict.encode(floors_));
   if (stored.ok()) stored_ = verdict;
   return status.ok() ? stored : status;
 }
@@ -126,7 +134,7 @@ Status Maintainer::check() {
 Status Maintainer::check_chain(Verdict& verdict) {
   const uint64_t now_ms = source_.steady_ms();
   if (now_ms >= next_reread_ms_) checker_.reset();
-  const Result<Generation> generation = read_generation(*target_, generation_);
+  const Result<Generation> generation = read_own_generation(/*whole_log=*/false);
   GATEHOUSE_RETURN_IF_ERROR(generation.status());
   // A log that is never pruned takes a request per thousand segments to list.
   constexpr uint64_t kPausePerSegmentMs = 2;
@@ -156,7 +164,7 @@ Status Maintainer::tidy_if_due(bool in_charge) {
   if (now_ms < next_tidy_ms_) return {};
   next_tidy_ms_ =
       now_ms + std::min(static_cast<uint64_t>(options_.snapshot_interval.count()), kTidyIntervalMs);
-  const Result<std::vector<Generation>> catalog = survey();
+  const Result<std::vector<Generation>> catalog = survey(/*whole_log=*/in_charge);
   GATEHOUSE_RETURN_IF_ERROR(catalog.status().with_context("retention"));
   in_charge = in_charge && !etcd::histories_differ(catalog->front().label.history.id,
                                                    source_.member().history.id);
@@ -166,11 +174,28 @@ Status Maintainer::tidy_if_due(bool in_charge) {
   return merged.with_context("merging the log");
 }
 
-Result<std::vector<Generation>> Maintainer::survey() {
+// Merging leaves delete markers throughout the retained log, so most listings cover only its end.
+Result<Generation> Maintainer::read_own_generation(bool whole_log) {
+  const Result<Floors> recorded = read_floors(*target_, generation_);
+  GATEHOUSE_RETURN_IF_ERROR(recorded.status());
+  floors_ = floors_.combined_with(*recorded);
+  const Floors start = floors_.combined_with({.log = whole_log ? 0 : recent_log_floor_});
+  Result<Generation> generation = read_generation(*target_, generation_, start);
+  // A merged segment that starts earlier may have replaced those after the snapshot.
+  if (generation.ok() && start != floors_ && !reaches_head(*generation)) {
+    generation = read_generation(*target_, generation_, floors_);
+  }
+  if (!generation.ok() || generation->snapshots.empty()) return generation;
+  if (generation->floors == floors_) floors_ = generation->highest_floors();
+  recent_log_floor_ = generation->log_floor_for(generation->snapshots.back().point.index);
+  return generation;
+}
+
+Result<std::vector<Generation>> Maintainer::survey(bool whole_log) {
   const Result<std::vector<std::string>> names = list_generations(*target_);
   GATEHOUSE_RETURN_IF_ERROR(names.status());
   const uint64_t history = source_.member().history.id;
-  std::vector<std::string> related{generation_};
+  std::vector<std::string> related;
   for (const std::string& name : *names) {
     if (name == generation_) continue;
     const Result<Label> label = read_label(*target_, name);
@@ -181,8 +206,13 @@ Result<std::vector<Generation>> Maintainer::survey() {
   }
 
   std::vector<Generation> catalog;
+  Result<Generation> own = read_own_generation(whole_log);
+  GATEHOUSE_RETURN_IF_ERROR(own.status());
+  catalog.push_back(*std::move(own));
   for (const std::string& name : related) {
-    Result<Generation> generation = read_generation(*target_, name);
+    const Result<Floors> floors = read_floors(*target_, name);
+    GATEHOUSE_RETURN_IF_ERROR(floors.status());
+    Result<Generation> generation = read_generation(*target_, name, *floors);
     if (skip_unreadable(name, generation.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(generation.status());
     catalog.push_back(*std::move(generation));

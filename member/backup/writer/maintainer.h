@@ -49,8 +49,10 @@ class Maintainer {
   Status read_verdict();
   Status check();
   Status check_chain(Verdict& verdict);
+  // Without `whole_log`, the result may lack the segments before the latest snapshot.
+  Result<Generation> read_own_generation(bool whole_log);
   // The generations of the same history, with the member's own first.
-  Result<std::vector<Generation>> survey();
+  Result<std::vector<Generation>> survey(bool whole_log);
   Status watch_others_if_due();
   Status watch_head(const std::string& generation);
   // Whether the error only makes another generation unreadable. Warns once per generation.
@@ -69,6 +71,8 @@ class Maintainer {
   Verdict verdict_;
   Verdict stored_;  // as last read or written
   uint64_t snapshot_index_ = 0;
+  Floors floors_;
+  uint64_t recent_log_floor_ = 0;  // keeps the log after the latest snapshot, as last listed
   std::map<std::string, OtherHead> others_;
   std::set<std::string> unreadable_;
   size_t other_writers_ = 0;

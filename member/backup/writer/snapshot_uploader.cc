@@ -44,7 +44,9 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper, const Verdic
                                        kMinListIntervalMs, kMaxListIntervalMs);
   if (generation_.empty() || distance_ms(now_ms, listed_ms_) < pause_ms) return {};
   listed_ms_ = now_ms;
-  GATEHOUSE_RETURN_IF_ERROR(find_latest());
+  const Result<Floors> floors = read_floors(deps_.target, generation_);
+  GATEHOUSE_RETURN_IF_ERROR(floors.status());
+  GATEHOUSE_RETURN_IF_ERROR(find_latest(*floors));
   const uint64_t failures = std::exchange(failures_, 0);
   if (!shipper.writer) return {};
 
@@ -53,7 +55,7 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper, const Verdic
   const bool outdated = latest_.index < shipper.shipped.index &&
                         (extended || distance_ms(now_ms, latest_.time_ms) >= interval_ms_);
   const bool regular = outdated || urgent();
-  const Result<bool> archived = is_archive_due(shipper);
+  const Result<bool> archived = is_archive_due(shipper, *floors);
   if (!regular && !(archived.ok() && *archived)) return archived.status();
   const Result<bool> claimed = is_claimed();
   if (!claimed.ok()) failures_ = failures + 1;
@@ -77,8 +79,9 @@ Status SnapshotUploader::upload_if_due(const ShipperState& shipper, const Verdic
   return status.with_context("snapshot");
 }
 
-Status SnapshotUploader::find_latest() {
-  const Result<std::vector<SnapshotName>> snapshots = list_snapshots(deps_.target, generation_);
+Status SnapshotUploader::find_latest(const Floors& floors) {
+  const Result<std::vector<SnapshotName>> snapshots =
+      list_snapshots(deps_.target, generation_, /*archived=*/false, floors.snapshots);
   GATEHOUSE_RETURN_IF_ERROR(snapshots.status());
   const SnapshotName latest = snapshots->empty() ? SnapshotName() : snapshots->back();
   if (!snapshots->empty() && latest.point.index != latest_.index) {
@@ -92,9 +95,9 @@ Status SnapshotUploader::find_latest() {
   return {};
 }
 
-Result<bool> SnapshotUploader::is_archive_due(const ShipperState& shipper) {
+Result<bool> SnapshotUploader::is_archive_due(const ShipperState& shipper, const Floors& floors) {
   if (policy_.daily == 0 && policy_.weekly == 0) return false;
-  const auto archive = list_snapshots(deps_.target, generation_, /*archived=*/true);
+  const auto archive = list_snapshots(deps_.target, generation_, /*archived=*/true, floors.archive);
   GATEHOUSE_RETURN_IF_ERROR(archive.status());
   if (archive->empty()) return true;
   const auto period = [this](uint64_t time_ms) {

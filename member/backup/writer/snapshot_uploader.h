@@ -38,9 +38,9 @@ class SnapshotUploader {
   uint64_t failures() const { return failures_; }
 
  private:
-  Status find_latest();
+  Status find_latest(const Floors& floors);
   bool is_latest_suspect() const;
-  Result<bool> is_archive_due(const ShipperState& shipper);
+  Result<bool> is_archive_due(const ShipperState& shipper, const Floors& floors);
   Result<bool> is_claimed();
   Status upload(bool archived);
   // Counts in `parts` every part that may exist, also after an error.

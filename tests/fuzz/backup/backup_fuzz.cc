@@ -29,6 +29,7 @@ void run(std::string_view bytes) {
   if (const auto body = decode_manifest_body(bytes); body.ok()) {
     CHECK(*decode_manifest_body(encode_manifest_body(*body)) == *body);
   }
+  CHECK(decode_floors(encode_floors(decode_floors(bytes))) == decode_floors(bytes));
   if (const auto checkpoints = decode_checkpoints(bytes); checkpoints.ok()) {
     CHECK(*decode_checkpoints(encode_checkpoints(*checkpoints)) == *checkpoints);
   }

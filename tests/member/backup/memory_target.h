@@ -21,11 +21,12 @@ class MemoryTarget final : public Target {
     if (!objects.contains(path)) return not_found(path);
     return objects.at(path);
   }
-  Result<Listing> list(const std::string& directory) override {
+  Result<Listing> list(const std::string& directory, const std::string& start_after) override {
     if (before_read) GATEHOUSE_RETURN_IF_ERROR(before_read(directory));
     const std::string prefix = directory.empty() ? "" : directory + "/";
+    if (on_list) on_list(prefix, start_after);
     Listing entries;
-    for (auto at = objects.lower_bound(prefix); at != objects.end(); ++at) {
+    for (auto at = objects.upper_bound(prefix + start_after); at != objects.end(); ++at) {
       const auto& [path, bytes] = *at;
       if (!path.starts_with(prefix)) break;
       const size_t slash = path.find('/', prefix.size());
@@ -45,6 +46,7 @@ class MemoryTarget final : public Target {
   std::map<std::string, std::string> objects;
   std::function<Status(const std::string&path)> before_put, before_read, before_remove,
       after_change;
+  std::function<void(const std::string& prefix, const std::string& start_after)> on_list;
 };
 
 }  // namespace gatehouse::backup

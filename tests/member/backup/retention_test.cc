@@ -47,6 +47,80 @@ TEST_F(BackupUpkeepTest, KeepsTheSnapshotThatPrecedesTheWindowAcrossRestarts) {
   }
 }
 
+// A versioned bucket, whose server reads the marker of every deleted object that a listing passes.
+class VersionedBucketTest : public BackupUpkeepTest {
+ protected:
+  void SetUp() override {
+    options_.keep_daily = 2;
+    BackupUpkeepTest::SetUp();
+    target_.before_remove = [this](const std::string& path) {
+      if (target_.objects.contains(path)) deleted_[path] = target_.objects.at(path);
+      return Status();
+    };
+    target_.on_list = [this](const std::string& prefix, const std::string& start_after) {
+      if (prefix.empty()) return;  // the server skips from one generation to the next
+      for (auto at = deleted_.upper_bound(prefix + start_after);
+           at != deleted_.end() && at->first.starts_with(prefix); ++at) {
+        ++markers_read_[prefix.substr(prefix.find('/'))];
+      }
+    };
+  }
+
+  size_t markers_read_by_a_restarted_member() {
+    restart(member_->disk());
+    markers_read_.clear();
+    run(3 * kHourMs);
+    size_t all = 0;
+    for (const auto& [directory, count] : markers_read_) all += count;
+    return all;
+  }
+
+  std::map<std::string, std::string> deleted_;
+  std::map<std::string, size_t> markers_read_;  // by directory
+};
+
+TEST_F(VersionedBucketTest, ListingsDoNotGrowWithAge) {
+  run(5 * kDayMs - 3 * kHourMs);
+  const size_t young = markers_read_by_a_restarted_member();
+  run(25 * kDayMs - 3 * kHourMs);
+  EXPECT_LE(markers_read_by_a_restarted_member(), young);
+  ASSERT_GT(deleted_.size(), 3'000U);
+  EXPECT_EQ(member_->verdict().state, Verdict::State::kPassed);
+
+  markers_read_.clear();
+  const Generation listed = own();
+  EXPECT_LT(markers_read_["/log/"] + markers_read_["/parts/"], 30U);
+  // Nothing is left behind below the floors.
+  const Generation whole = *read_generation(target_, listed.name, Floors());
+  EXPECT_EQ(Retention::all_objects(listed), Retention::all_objects(whole));
+  EXPECT_LE(hours_kept(), 7U);
+}
+
+TEST_F(VersionedBucketTest, AReaderFindsUndeletedObjects) {
+  run(20 * kHourMs);
+  ASSERT_GT(own().floors.log, 0U);
+  target_.objects.merge(deleted_);
+  EXPECT_EQ(own().windows().size(), 1U);
+  EXPECT_EQ(hours_kept(), 19U);
+}
+
+TEST_F(VersionedBucketTest, ChecksListOnlyTheEndOfAMergedLog) {
+  options_.retention = std::chrono::hours(24);
+  options_.log_interval = std::chrono::minutes(5);  // batches of 12 segments
+  restart({{.id = 1}});
+  for (int step = 0; step < 200; ++step) {
+    run(6 * kMinuteMs, 6 * kMinuteMs);
+    ASSERT_NE(member_->verdict().state, Verdict::State::kDamaged) << step;
+  }
+  ASSERT_GT(deleted_.size(), 50U);
+  markers_read_.clear();
+  now_ms_ += kMinuteMs;
+  ASSERT_TRUE(
+      member_->maintainer.check_if_due(member_->state(), member_->uploader.latest().index).ok());
+  EXPECT_EQ(member_->verdict().time_ms, now_ms_);
+  EXPECT_LE(markers_read_["/log/"], 12U);
+}
+
 TEST_F(BackupUpkeepTest, RemovesAGenerationOnlyOnceItIsSuperseded) {
   run(2 * kHourMs);
   restart({{.id = 1}, /*index=*/100});
@@ -54,7 +128,7 @@ TEST_F(BackupUpkeepTest, RemovesAGenerationOnlyOnceItIsSuperseded) {
   EXPECT_EQ(catalog().size(), 2U);
   EXPECT_EQ(select(), own().name);
   run(2 * kHourMs);
-  EXPECT_EQ(target_.list("")->size(), 1U);
+  EXPECT_EQ(target_.list("", "")->size(), 1U);
 }
 
 TEST_F(BackupUpkeepTest, LeavesOtherHistoriesUnknownOnesAndTheOriginalOfACloneAlone) {

@@ -23,6 +23,10 @@ TEST(S3Config, ChoosesTheEndpoint) {
   EXPECT_EQ(describe_bucket({"s3://b", "HTTPS://X:443/v1/S3/"}), "https://x:443 x/v1/S3/b");
   EXPECT_EQ(configure_s3({"s3://b"}, {{"AWS_REGION", "cn-north-1"}})->sts_endpoint()->host,
             "sts.cn-north-1.amazonaws.com.cn");
+  EXPECT_THAT(describe_bucket({"s3://b"}, {{"AWS_REGION", "eusc-de-east-1"}}),
+              testing::EndsWith(" b.s3.eusc-de-east-1.amazonaws.eu"));
+  EXPECT_THAT(describe_bucket({"s3://b"}, {{"AWS_REGION", "us-isob-east-1"}}),
+              testing::EndsWith(" b.s3.us-isob-east-1.sc2s.sgov.gov"));
   EXPECT_FALSE(configure_s3({"s3://b", "https://x"})->sts_endpoint().ok());
 }
 
@@ -33,12 +37,14 @@ TEST(S3Config, RefusesMistakes) {
   EXPECT_FALSE(configure_s3({"s3:///prefix"}).ok());
   EXPECT_FALSE(configure_s3({"s3://b", "", "aes"}).ok());
   EXPECT_FALSE(configure_s3({"s3://b", "", "AES256", "key"}).ok());
+  EXPECT_EQ(configure_s3({"s3://b", "", "aws:kms:dsse", "key"})->sse, "aws:kms:dsse");
 }
 
 TEST(S3Config, ARegionFromAResponseCannotNameAnotherDomain) {
   const S3Config config = *configure_s3({"s3://b"});
   EXPECT_TRUE(config.accepts_region("ap-south-1"));
-  for (const char* region : {"", "x.example/", "x.example", "x:1#", "cn-north-1"}) {
+  for (const char* region :
+       {"", "x.example/", "x.example", "x:1#", "cn-north-1", "eusc-de-east-1"}) {
     EXPECT_FALSE(config.accepts_region(region)) << region;
   }
 }
@@ -68,7 +74,7 @@ class S3TargetTest : public testing::Test {
     auto transport = std::make_unique<ScriptedS3Transport>();
     server_ = transport.get();
     target_ =
-        open_s3_target(*configure_s3({"s3://b/p", "http://127.0.0.1:1"}), 1, std::move(transport));
+        open_s3_target(*configure_s3({"s3://b/p", "http://127.0.0.1:1"}), {}, std::move(transport));
   }
 
   static httpio::Response page(const std::string& key, const std::string& next = "") {
@@ -142,9 +148,26 @@ TEST_F(S3TargetTest, ADeniedKeyIsMissingOnlyIfAListingSaysSo) {
 
 TEST_F(S3TargetTest, ListsAcrossEmptyPagesButNotInCircles) {
   server_->responses = {page("p/a", "1"), page("", "2"), s3_failure(500, ""), page("p/b")};
-  EXPECT_EQ(target_->list("")->size(), 2U);
+  EXPECT_EQ(target_->list("", "")->size(), 2U);
   server_->responses = {page("p/a", "1"), page("p/b", "2"), page("p/a", "1")};
-  EXPECT_THAT(target_->list("").status().message(), HasSubstr("repeats"));
+  EXPECT_THAT(target_->list("", "").status().message(), HasSubstr("repeats"));
+}
+
+TEST_F(S3TargetTest, StartsAfterTheGivenNameAndRepeatsABrokenPage) {
+  const httpio::Response broken{.status = 200, .body = "<ListBucketResult><Contents>"};
+  server_->responses = {page("p/g/7", "1"), broken, page("p/g/8")};
+  EXPECT_EQ(target_->list("g", "6")->size(), 2U);
+  EXPECT_THAT(server_->requests.front().path, HasSubstr("&start-after=p%2Fg%2F6"));
+  server_->responses.assign(4, broken);
+  EXPECT_THAT(target_->list("g", "").status().message(), HasSubstr("not an S3 listing"));
+}
+
+TEST_F(S3TargetTest, AMemberWaitsLongForAllListingsButThatOfTheGenerations) {
+  server_->hangs = true;
+  EXPECT_FALSE(target_->list("", "").ok());
+  EXPECT_LT(server_->elapsed_ms, 15'000U);
+  EXPECT_FALSE(target_->list("g/log", "").ok());
+  EXPECT_GT(server_->elapsed_ms, 600'000U);
 }
 
 TEST_F(S3TargetTest, ContinuesAShortRange) {

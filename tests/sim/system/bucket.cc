@@ -20,10 +20,11 @@ class MemoryTarget final : public backup::Target {
     return found->second;
   }
 
-  Result<backup::Listing> list(const std::string& directory) override {
+  Result<backup::Listing> list(const std::string& directory,
+                               const std::string& start_after) override {
     const std::string prefix = directory.empty() ? "" : directory + '/';
     backup::Listing listing;
-    for (auto it = objects_.lower_bound(prefix);
+    for (auto it = objects_.upper_bound(prefix + start_after);
          it != objects_.end() && it->first.starts_with(prefix); ++it) {
       const size_t slash = it->first.find('/', prefix.size());
       std::string name = it->first.substr(prefix.size(), slash - prefix.size());
@@ -64,9 +65,10 @@ class Bucket::Connection final : public backup::Target {
     return store_.get(path, expected_bytes);
   }
 
-  Result<backup::Listing> list(const std::string& directory) override {
+  Result<backup::Listing> list(const std::string& directory,
+                               const std::string& start_after) override {
     GATEHOUSE_RETURN_IF_ERROR(transfer(0));
-    return store_.list(directory);
+    return store_.list(directory, start_after);
   }
 
   Status remove(const std::string& path) override {
