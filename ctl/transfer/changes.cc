@@ -136,6 +136,10 @@ void print_undo(Invocation& in, const ChangeSummary& summary, const Undo& undo, 
       note("Created in between; see --since-revision: " + name_keys(undo.others, kNamedSkipped));
     return;
   }
+  // The kind of operation does not show whether a change was wanted.
+  note("Reverts every change to " + std::string(undo.is_prefix ? "the prefix " : "") +
+       go_quote(undo.target) + " " + describe_revisions({selected.revisions.first, undo.base}) +
+       ", wanted or not. Run it without --yes, and read the preview");
   if (analyzed && undo.is_prefix) {
     note("Restores " + count_of(undo.restores, "key") + " and deletes " +
          count_of(undo.deletes, "key") + ". The first change was to " + go_quote(undo.first_key));
@@ -163,8 +167,7 @@ void print_change_summary(Invocation& in, const ChangeSummary& summary) {
   };
   if (summary.bursts.size() > 1)
     print_section("Totals, and the commands that undo them:", summary.totals);
-  print_section("The largest directories. Each command undoes only that part:",
-                summary.directories);
+  print_section("The largest directories, and the commands that undo them:", summary.directories);
   in.out.line(count_of(summary.changes, "change") + " " + describe_revisions(summary.span) +
               ". The largest bursts, oldest first, and the commands that undo them:");
   for (const Undo& burst : summary.bursts) print_undo(in, summary, burst, /*is_burst=*/true);

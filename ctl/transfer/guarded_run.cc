@@ -60,12 +60,17 @@ Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t
   const std::string command(in.path.back()->name);
   const std::string guard = guard_flag(base);
   const bool applies = in.flags.boolean("yes");
-  const bool resumes = base == state.read().base;
+  const SavedBase::Run earlier = state.read();
+  const bool resumes = base == earlier.base;
+  // The operator did not choose this base, which may be months old, and expects the whole result.
+  const bool refuses_conflicts =
+      resumes && earlier.conflicts && !in.flags.given("if-unchanged-since");
   if (applies && !resumes && !state.write({.base = base})) {
     in.out.line("If this is interrupted, run it again with " + guard);
   }
   in.out.flush();
-  PlanResult result = run_planner(in, client, state, pairs, applies ? audit : ListPairs(), guard);
+  PlanResult result = run_planner(in, client, state, pairs, applies ? audit : ListPairs(), guard,
+                                  refuses_conflicts);
   in.out.flush();
   if (!applies) return result.exit;
   if (!result.finished && result.may_have_written) {

@@ -12,7 +12,8 @@ namespace {
 constexpr std::string_view kExportFormat = "gatehouse-export";
 constexpr int64_t kExportVersion = 1;
 constexpr char kAmbiguousArray[] =
-    "an array is read as the output of consul kv export unless it starts with a \"format\" object";
+    "an array is read as the output of consul kv export unless it starts with a \"format\" object. "
+    "To import values as text, put one object on each line, as `jq -c '.[]'` does";
 
 // Consumes the fields of a record and remembers the first error.
 class RecordFields {
@@ -120,6 +121,12 @@ class KeyFileReader {
           line_,
           R"(the export is truncated: it has no "end" line. To import the remaining keys, remove its "format" line)");
     }
+    if (textlike_keys_ > 0 && textlike_keys_ >= encoded_keys_) {
+      return error_on_line(
+          first_textlike_line_,
+          std::string("the value looks like text, but would be decoded as base64: ") +
+              kAmbiguousArray + R"(. If it is base64, add "flags":0 to the object)");
+    }
     if (!file_.prefix) {
       file_.incomplete = R"(it lacks the "format" line in which an export records its prefix)";
     }
@@ -159,7 +166,8 @@ class KeyFileReader {
   }
 
   Status read_consul_entry(RecordFields& fields) {
-    if (!fields.has("flags")) {
+    const bool marked = fields.has("flags");
+    if (!marked) {
       if (has_export_lines_) return invalid_argument(kAmbiguousArray);
       ++unmarked_keys_;
     } else if (fields.integer<uint64_t>("flags") != 0) {
@@ -169,7 +177,20 @@ class KeyFileReader {
     FileEntry entry{fields.text("key"), fields.is("value", "null") ? "" : fields.base64("value")};
     if (const Status status = fields.finish(); !status.ok())
       return invalid_argument(status.message() + "; " + kAmbiguousArray);
+    note_encoding(entry.value, marked);
     return add(fields, std::move(entry));
+  }
+
+  // Text such as "8080" can be valid base64, but it then has no padding and decodes to binary data.
+  // The other values of the file show whether it may really be that.
+  void note_encoding(const std::string& decoded, bool marked) {
+    if (decoded.empty()) return;
+    const bool padded = decoded.size() % 3 != 0;
+    if (marked || padded || is_readable_text(decoded)) {
+      ++encoded_keys_;
+    } else if (textlike_keys_++ == 0) {
+      first_textlike_line_ = line_;
+    }
   }
 
   Status read_etcdctl_entry(RecordFields& fields) {
@@ -205,6 +226,9 @@ class KeyFileReader {
   uint64_t keys_ = 0;
   uint64_t flagged_keys_ = 0;
   uint64_t unmarked_keys_ = 0;  // read as Consul's, although they have no flags
+  uint64_t encoded_keys_ = 0;   // see note_encoding()
+  uint64_t textlike_keys_ = 0;
+  uint64_t first_textlike_line_ = 0;
   bool has_export_lines_ = false;
   std::optional<uint64_t> declared_keys_;
   bool response_has_keys_ = false;

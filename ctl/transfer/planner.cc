@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <optional>
+#include <set>
 #include <span>
 #include <unordered_map>
 
@@ -17,14 +18,15 @@ namespace {
 class Planner {
  public:
   // A rehearsal is a preview that prints no changes.
-  enum class Mode : uint8_t { kPreview, kRehearse, kApply };
+  enum class Mode : uint8_t { kPreview, kRehearse, kRehearseConflicts, kApply };
 
   Planner(Invocation& in, Client& client, const SavedBase& state, Mode mode)
       : in_(in),
         client_(client),
         state_(state),
         applies_(mode == Mode::kApply),
-        rehearses_(mode == Mode::kRehearse),
+        rehearses_(mode == Mode::kRehearse || mode == Mode::kRehearseConflicts),
+        seeks_conflicts_(mode == Mode::kRehearseConflicts),
         hides_values_(has_switch("hide-values")) {}
 
   Status process(const ListPairs& pairs) {
@@ -39,6 +41,18 @@ class Planner {
     if (rehearses_) return status.with_context("nothing was written");
     if (!status.ok()) warn_user(status.message());
     return {};
+  }
+
+  // After process() in kRehearseConflicts. Prints and counts the keys that a run would skip.
+  Result<size_t> find_conflicts(const ListPairs& audit) {
+    CHECK(seeks_conflicts_);
+    if (audit && conflicts_ == 0) {
+      GATEHOUSE_RETURN_IF_ERROR(audit([this](const Pair* wanted, const Pair* now) {
+        return pending_.contains((wanted != nullptr ? wanted : now)->key()) ? Status()
+                                                                            : verify(wanted, now);
+      }));
+    }
+    return conflicts_;
   }
 
   PlanResult run(const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
@@ -237,6 +251,7 @@ class Planner {
     changed_ += changes.size();
     for (const Change& change : changes) {
       print(change.description);
+      if (seeks_conflicts_) pending_.insert(change.key);
       if (!applies_) capacity_.add(change.key, change.wanted ? &*change.wanted : nullptr);
     }
     in_.out.flush();
@@ -244,7 +259,8 @@ class Planner {
 
   void report_conflict(const Change& change) {
     ++conflicts_;
-    print("skip    " + quote(change.key) + ": changed by another client");
+    if (rehearses_ && !seeks_conflicts_) return;
+    in_.out.line("skip    " + quote(change.key) + ": changed by another client");
   }
 
   static etcdserverpb::TxnRequest transaction(std::span<const Change> changes) {
@@ -395,6 +411,7 @@ class Planner {
   const SavedBase& state_;
   const bool applies_;
   const bool rehearses_;
+  const bool seeks_conflicts_;
   const bool hides_values_;
   CapacityCheck capacity_;
   std::unordered_map<int64_t, bool> leases_;  // whether each exists
@@ -403,6 +420,7 @@ class Planner {
   std::vector<std::pair<std::optional<Pair>, std::optional<Pair>>> deferred_;  // wanted and base
   size_t deferred_bytes_ = 0;
   Pipeline<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse> rehearsals_{client_, rpc::kTxn};
+  std::set<std::string> pending_;  // the keys that a run would write, if seeks_conflicts_
   std::vector<Change> batch_;
   size_t batch_bytes_ = 0;
   bool may_have_written_ = false;
@@ -432,12 +450,22 @@ Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
 }
 
 PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
-                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
+                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard,
+                       bool refuses_conflicts) {
   using Mode = Planner::Mode;
   const bool applies = in.flags.boolean("yes");
   if (applies) {
-    const Status status = Planner(in, client, state, Mode::kRehearse).process(pairs);
-    if (!status.ok()) return {failed(status)};
+    Planner rehearsal(in, client, state,
+                      refuses_conflicts ? Mode::kRehearseConflicts : Mode::kRehearse);
+    if (const Status status = rehearsal.process(pairs); !status.ok()) return {failed(status)};
+    const Result<size_t> conflicts =
+        refuses_conflicts ? rehearsal.find_conflicts(audit) : Result<size_t>(size_t{0});
+    if (!conflicts.ok()) return {failed(conflicts.status())};
+    if (*conflicts > 0) {
+      return {.exit = {kExitError, "skipped " + count_of(*conflicts, "key") +
+                                       " that another client changed; nothing was written"},
+              .conflicts = true};
+    }
   }
   return Planner(in, client, state, applies ? Mode::kApply : Mode::kPreview)
       .run(pairs, audit, guard);

@@ -40,7 +40,9 @@ struct PlanResult {
 //
 // If set, `audit` lists the wanted and the current keys after the changes have been applied. Each
 // difference then counts as a conflict, even if the key needed no change at the base revision.
+// With `refuses_conflicts`, nothing is written if there is a conflict beforehand.
 PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
-                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard);
+                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard,
+                       bool refuses_conflicts);
 
 }  // namespace gatehouse::ctl

@@ -27,10 +27,33 @@ std::vector<std::string_view> split_value_lines(std::string_view text) {
   }
 }
 
+size_t character_start(std::string_view value, size_t at) {
+  for (int i = 0; i < 3 && at > 0 && at < value.size() && (value[at] & 0xc0) == 0x80; ++i) --at;
+  return std::min(at, value.size());
+}
+
+size_t excerpt_end(std::string_view value, size_t from) {
+  return character_start(value, character_start(value, from) + kExcerptBytes);
+}
+
 // Where excerpts have to start to show the first difference.
 size_t excerpt_start(std::string_view a, std::string_view b) {
   if (std::max(a.size(), b.size()) <= kExcerptBytes) return 0;
   return std::max(common_prefix_size(a, b), kContextBytes) - kContextBytes;
+}
+
+// The words that follow excerpts which end before the last difference.
+const char* note_of_hidden_differences(std::string_view a, std::string_view b, size_t from) {
+  const size_t prefix = common_prefix_size(a, b);
+  size_t suffix = 0;
+  while (prefix + suffix < std::min(a.size(), b.size()) &&
+         a[a.size() - 1 - suffix] == b[b.size() - 1 - suffix]) {
+    ++suffix;
+  }
+  const auto is_cut = [&](std::string_view value) {
+    return value.size() - suffix > excerpt_end(value, from);
+  };
+  return is_cut(a) || is_cut(b) ? " (more differences)" : "";
 }
 
 // The fewest lines to drop from each side so that both continue with the same line.
@@ -69,6 +92,8 @@ std::vector<std::string> diff_lines(TextLines before, TextLines after) {
         const size_t from = nth < paired ? excerpt_start(before[i + nth], after[j + nth]) : 0;
         shown.push_back(sign + std::to_string(at + 1) + ": " +
                         value_excerpt(lines[at], false, from));
+        if (nth < paired)
+          shown.back() += note_of_hidden_differences(before[i + nth], after[j + nth], from);
       }
       if (listed < count) shown.push_back(sign + "... " + count_of(count - listed, "more line"));
     };
@@ -143,12 +168,8 @@ size_t common_prefix_size(std::string_view a, std::string_view b) {
 }
 
 std::string value_excerpt(std::string_view value, bool hex, size_t from) {
-  const auto character_start = [&](size_t at) {
-    for (int i = 0; i < 3 && at > 0 && at < value.size() && (value[at] & 0xc0) == 0x80; ++i) --at;
-    return std::min(at, value.size());
-  };
-  from = character_start(from);
-  const size_t end = character_start(from + kExcerptBytes);
+  const size_t end = excerpt_end(value, from);
+  from = character_start(value, from);
   const std::string_view part = value.substr(from, end - from);
   std::string text = (from > 0 ? "..." : "") + (hex ? hex_escapes(part) : go_quote(part));
   if (end < value.size()) text += "...";
@@ -163,7 +184,8 @@ std::vector<std::string> diff_values(std::string_view before, std::string_view a
   };
   if (hex || !has_lines(before) || !has_lines(after)) {
     const size_t from = excerpt_start(before, after);
-    return {value_excerpt(before, hex, from) + " -> " + value_excerpt(after, hex, from)};
+    return {value_excerpt(before, hex, from) + " -> " + value_excerpt(after, hex, from) +
+            note_of_hidden_differences(before, after, from)};
   }
   std::vector<std::string> lines = diff_lines(split_value_lines(before), split_value_lines(after));
   lines.insert(lines.begin(),

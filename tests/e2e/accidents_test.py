@@ -77,6 +77,18 @@ class Accidents(backup_support.Case):
         self.undo(self.summary("app/"), "30 keys updated at revision 4")
         self.assertEqual(values(self.server), dict.fromkeys(keys, "good"))
 
+    def test_no_undo_claims_to_spare_a_wanted_change(self) -> None:
+        keys = [f"app/job/{i}" for i in range(20)]
+        since = put_all(self.server, dict.fromkeys([*keys, "app/limit", "app/password"], "old")) + 1
+        for key in ("app/limit", "app/password", *keys):
+            put_all(self.server, {key: "new"})
+        lines = self.summary("app/", f"--since-revision={since}").splitlines()
+        commands = [i for i, line in enumerate(lines) if " rollback " in line]
+        self.assertTrue(commands)
+        for i in commands:
+            first = int(lines[i].partition("--to-revision ")[2].split()[0]) + 1
+            self.assertRegex(lines[i + 1], f"# Reverts every change to .* revisions? {first}\\b.*wanted or not.*preview")
+
     def test_scripts_read_only_the_bursts(self) -> None:
         for value in ("first", "good", "bad"):
             put_all(self.server, {"app/a": value, "app/b": value})

@@ -189,6 +189,40 @@ class Export(backup_support.Case):
         for objects in ([entry, header, end], [header, entry]):
             self.load(member, json.dumps(objects), "--yes", code=3)
 
+    def test_text_in_an_array_is_not_decoded(self):
+        member = self.member(backup=False)
+        port = {"key": "/app/port", "value": "8080"}
+        for objects in ([port], [port, {"key": "/app/secret", "value": b64("ab")}, {"key": "/app/empty", "value": ""}]):
+            self.assertRegex(self.load(member, json.dumps(objects), "--yes", code=3), "looks like text.*one object on each line")
+        self.assertEqual(values(member), {})
+        self.load(member, json.dumps(port), "--yes")
+        encoded = {"a": "text", "b": "abc", "binary": "\xff\xfe\xfd"}
+        self.load(member, json.dumps([{"key": key, "value": b64(value.encode("latin-1"))} for key, value in encoded.items()]), "--yes")
+        self.load(member, json.dumps([{"key": "marked", "flags": 0, "value": "8080"}]), "--yes")
+        self.assertEqual(values(member), {"/app/port": "8080", "marked": "\xf3O4", **encoded})
+
+    def test_preview_says_when_it_omits_differences(self):
+        member, gap = self.member(backup=False), "x" * 200
+        for wanted, more in ((f"{gap}1{gap}0{gap}0", False), (f"{gap}1{gap}1{gap}1", True), (f"{gap}1{gap}0{gap}0 longer", True)):
+            for other_lines in ("", "\nsame\n"):
+                put(member, "k", f"{gap}0{gap}0{gap}0{other_lines}")
+                preview = self.load(member, json.dumps({"key": "k", "value": wanted + other_lines}))
+                self.assertEqual("more differences" in preview, more, preview)
+
+    def test_a_repeated_run_that_meets_a_conflict_writes_nothing(self):
+        member = self.member(backup=False)
+        base = put(member, "other")
+        text = "".join(json.dumps({"key": key, "value": "file"}) + "\n" for key in "abc")
+        put(member, "a", "concurrent")
+        self.load(member, text, "--yes", "--if-unchanged-since", base, code=1)
+        self.ctl(member, "del", "b")
+        before = pairs(member)
+        self.assertIn("nothing was written", self.load(member, text, "--yes", code=1))
+        self.assertEqual(pairs(member), before)
+        put(member, "a", "file")
+        self.load(member, text, "--yes")
+        self.assertEqual(values(member), {"other": "v", **dict.fromkeys("abc", "file")})
+
     def test_preview_shows_late_differences_and_siblings(self):
         member, long = self.member(backup=False), "x" * 200
         put_all(member, {"app/a": long + "new", "app/b": f"{long}1\n{long}2\n"})
