@@ -80,14 +80,16 @@ Status ensure_root_user(Client& client) {
   return Status();
 }
 
-// A restored cluster can have this user with another password.
-Status ensure_user(Client& client, const pb::AuthenticateRequest& login) {
+Status add_user(Client& client, const pb::AuthenticateRequest& login) {
   pb::AuthUserAddRequest add;
   add.set_name(login.name());
   add.set_password(login.password());
   add.mutable_options()->set_no_password(false);
-  Status status = call_for_status(client, rpc::kUserAdd, add);
-  if (!etcd::errors::kUserExists.matches(status)) return status;
+  return call_for_status(client, rpc::kUserAdd, add);
+}
+
+// A restored cluster can have this user with another password.
+Status replace_password(Client& client, const pb::AuthenticateRequest& login) {
   warn_user("the user " + login.name() + " already existed; replacing its password");
   pb::AuthUserChangePasswordRequest change;
   change.set_name(login.name());
@@ -133,14 +135,48 @@ Status delete_rescue_user(Client& client) {
   return etcd::errors::kUserNotFound.matches(status) ? Status() : status;
 }
 
+struct Accounts {
+  pb::AuthUserListResponse users;
+  pb::AuthRoleListResponse roles;
+
+  bool has_user(const std::string& name) const {
+    return std::ranges::count(users.users(), name) > 0;
+  }
+  bool has_role(const std::string& name) const {
+    return std::ranges::count(roles.roles(), name) > 0;
+  }
+};
+
+Status list_accounts(Client& client, Accounts& accounts) {
+  GATEHOUSE_RETURN_IF_ERROR(client.call(rpc::kUserList, {}, &accounts.users));
+  return client.call(rpc::kRoleList, {}, &accounts.roles);
+}
+
+// Deletes the users and roles of `auth init` that did not exist before it ran.
+Status delete_new_accounts(Client& client, const Accounts& before, const std::string& proxy_user) {
+  for (const std::string& name : {std::string("root"), proxy_user}) {
+    pb::AuthUserDeleteRequest request;
+    request.set_name(name);
+    if (!before.has_user(name))
+      GATEHOUSE_RETURN_IF_ERROR(call_for_status(client, rpc::kUserDelete, request));
+  }
+  for (const char* name : {"root", kProxyRole}) {
+    pb::AuthRoleDeleteRequest request;
+    request.set_role(name);
+    if (!before.has_role(name))
+      GATEHOUSE_RETURN_IF_ERROR(call_for_status(client, rpc::kRoleDelete, request));
+  }
+  return {};
+}
+
 // Whether the members take the certificate for root shows only once authentication is on. A
 // temporary administrator, whose password is never stored, can then turn it off again.
-Exit enable_without_lockout(Client& client) {
+Exit enable_without_lockout(Client& client, const Accounts& before, const std::string& proxy_user) {
   env::SystemEntropy entropy;
   pb::AuthenticateRequest rescue;
   rescue.set_name(kRescueUser);
   rescue.set_password(std::to_string(entropy.next()) + std::to_string(entropy.next()));
-  CTL_RETURN_IF_ERROR(ensure_user(client, rescue));
+  CTL_RETURN_IF_ERROR(add_user(client, rescue));
   pb::AuthUserGrantRoleRequest grant;
   grant.set_user(kRescueUser);
   grant.set_role("root");
@@ -163,6 +199,8 @@ Exit enable_without_lockout(Client& client) {
   CTL_RETURN_IF_ERROR(call_for_status(**rescuer, rpc::kAuthDisable, {}).with_context(cause));
   // The next run also deletes it.
   static_cast<void>(delete_rescue_user(client));
+  if (const Status status = delete_new_accounts(client, before, proxy_user); !status.ok())
+    warn_user("cannot delete the users and roles that this run created: " + status.message());
   return {kExitError, cause + ". Authentication is still disabled"};
 }
 
@@ -193,7 +231,7 @@ Exit run_auth_enable(Invocation& in) {
   return {};
 }
 
-// Authentication is enabled last, so an interrupted run can be repeated.
+// An interrupted run can be repeated.
 Exit run_auth_init(Invocation& in) {
   pb::AuthenticateRequest login;
   CTL_RETURN_IF_FAILED(read_proxy_login(in, login));
@@ -212,11 +250,15 @@ Exit run_auth_init(Invocation& in) {
     in.out.line("authentication is already enabled; users and roles were not changed");
     return {};
   }
+  Accounts before;
+  CTL_RETURN_IF_ERROR(list_accounts(client, before));
   CTL_RETURN_IF_ERROR(ensure_root_user(client));
-  CTL_RETURN_IF_ERROR(ensure_user(client, login));
+  if (!before.has_user(login.name())) CTL_RETURN_IF_ERROR(add_user(client, login));
   // Once it is granted, the role is complete and belongs to the operator.
   if (!*has_role) CTL_RETURN_IF_ERROR(grant_proxy_role(client, login.name()));
-  if (!state.enabled()) CTL_RETURN_IF_FAILED(enable_without_lockout(client));
+  if (!state.enabled()) CTL_RETURN_IF_FAILED(enable_without_lockout(client, before, login.name()));
+  // This could not be undone, so it waits until the run can no longer back out.
+  if (before.has_user(login.name())) CTL_RETURN_IF_ERROR(replace_password(client, login));
   // A user that was created with --no-password ignores a new one.
   const Status verified = call_for_status(client, rpc::kAuthenticate, login);
   if (!verified.ok())
