@@ -209,6 +209,8 @@ Status OpenSslSession::fail_by_library() {
     failure = unavailable("remote error: tls: " + alert_name(*received_alert));
   } else if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
     failure = Status(StatusCode::kUnauthenticated, "tls: client did not present a certificate");
+  } else if (reason == SSL_R_UNSAFE_LEGACY_RENEGOTIATION_DISABLED) {
+    failure = closed("the peer does not support secure renegotiation (RFC 5746)");
   } else if (handshaking && (SSL_get_shutdown(ssl.get()) & SSL_RECEIVED_SHUTDOWN) != 0) {
     failure = closed("connection closed by the peer during the handshake");
   } else {

@@ -169,6 +169,18 @@ TEST_F(OptionsTest, AClientFromBeforeTls12IsRefused) {
   EXPECT_EQ(alert[6], 70);
 }
 
+TEST_F(OptionsTest, AServerWithoutSecureRenegotiationIsAcceptedOrNamed) {
+  // A ServerHello of TLS 1.2 without extensions.
+  std::string hello("\x16\x03\x03\x00\x2a\x02\x00\x00\x26\x03\x03", 11);
+  hello += std::string(32, 'r') + std::string("\x00\xc0\x2b\x00", 4);
+  SessionPair pair(must(Context::client(client_options(*authority_))),
+                   must(Context::server(server_options(*server_files_))));
+  ASSERT_FALSE(taken_output(*pair.client).empty());
+  const Status status = pair.client->feed(hello);
+  // Only OpenSSL refuses it.
+  EXPECT_THAT(status.message(), testing::AnyOf("", HasSubstr("secure renegotiation (RFC 5746)")));
+}
+
 TEST_F(OptionsTest, FilesAreNamedInErrors) {
   ServerOptions server = server_options(*server_files_);
   server.cert_file = authority_->directory() + "/absent.pem";
