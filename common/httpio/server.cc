@@ -43,9 +43,8 @@ HttpServer::HttpServer(loop::EventLoop& loop, const std::vector<loop::EventLoop*
                        HandlerFactory factory, const HttpServerOptions& options,
                        ServerObserver* observer)
     : loop_(loop),
-      handshakes_("tls-handshake", workers.size(),
-                  options.listener.essential ? env::BackgroundThreads::Priority::kNormal
-                                             : env::BackgroundThreads::Priority::kLow,
+      // At a low priority, busy neighbors on the host would make handshakes time out.
+      handshakes_("tls-handshake", workers.size(), env::BackgroundThreads::Priority::kNormal,
                   env::BackgroundThreads::Order::kNewestFirst),
       options_(options),
       observer_(observer),

@@ -7,6 +7,7 @@ import os
 import pathlib
 import resource
 import socket
+import ssl
 import subprocess
 import time
 
@@ -101,6 +102,26 @@ class Overload(Case):
         wait_for(lambda: seen.update(niceness(members[0], "tls-handshake")) or (seen and "ready to serve" in members[0].log()),
                  "the cluster to form")
         self.assertEqual(seen, {os.getpriority(os.PRIO_PROCESS, 0)})
+
+    def test_tls_clients_connect_beside_busy_neighbors(self):
+        members = self.members_of([support.MEMBER_BINARY()], DEFAULT_TIMEOUTS, start=False)
+        member, made, port = members[0], certificates.make(members.directory), cluster.free_port()
+        one_cpu = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0)))]
+        member.argv = [*one_cpu, *member.argv, f"--listen-client-urls={member.client_url},https://127.0.0.1:{port}",
+                       f"--cert-file={made.cert}", f"--key-file={made.key}"]
+        member.start()
+        term = members.status(member)["raftTerm"]
+        for _ in range(10):
+            neighbor = self.enterContext(subprocess.Popen([*cluster.DIE_WITH_PARENT, *one_cpu, "sh", "-c", "while :; do :; done"]))
+            self.addCleanup(neighbor.kill)
+        context = ssl.create_default_context(cafile=made.ca)
+
+        def connect(_):
+            with socket.create_connection(("127.0.0.1", port), 60) as plain, context.wrap_socket(plain, server_hostname="127.0.0.1"):
+                return niceness(member, "tls-handshake")
+        with concurrent.futures.ThreadPoolExecutor(30) as pool:
+            self.assertEqual(set().union(*pool.map(connect, range(30))), {os.getpriority(os.PRIO_PROCESS, 0)})
+        self.assertEqual(members.status(member)["raftTerm"], term)
 
     def test_logs_that_nobody_reads(self):
         members = self.unstarted()
