@@ -1,5 +1,6 @@
 #include "member/replica/convert.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -78,11 +79,24 @@ void roll_forward(const raft::Entry& entry, backend::Writer& writer,
   }
 }
 
+// Whether a restore has left the rows of the saved cluster in place, as etcdctl 3.4 does.
+bool has_rows_from_before_restore(const Storage& storage, const membership::Members& rows) {
+  const auto& start = storage.restored.snapshot;
+  // Only a restore writes a snapshot in term 1.
+  if (start == nullptr || start->term != 1 || storage.restored.applied > start->index) return false;
+  const auto& voters = start->conf_state.voters();
+  return std::ssize(rows.by_id) != voters.size() ||
+         std::ranges::any_of(voters, [&rows](uint64_t id) { return rows.find(id) == nullptr; });
+}
+
 }  // namespace
 
 Status convert_membership(env::FileSystem& files, Storage& storage, membership::Cluster& cluster,
                           const log::Logger& logger) {
-  if (storage.first_start || !storage.storage_version.empty()) return Status();
+  if (storage.first_start) return Status();
+  if (!storage.storage_version.empty() &&
+      !has_rows_from_before_restore(storage, *cluster.members()))
+    return Status();
   Result<std::optional<membership::Members>> base = at_snapshot(files, storage, logger);
   if (!base.ok()) return base.status();
   if (!*base) {

@@ -14,9 +14,9 @@ namespace gatehouse::replica {
 
 // Makes the rows say what the snapshot and the log say as of the database's index: after
 // `cluster` was restored from the rows, before anything else is made of `storage`. Nothing is done
-// to a database that names its version, as those of 3.6 and later do, nor at a first start. Doing
-// it again changes nothing. Errors: those of the file system; kDataLoss for a dump that cannot be
-// read.
+// at a first start, nor to a database that names its version, as those of 3.6 and later do, unless
+// it has just been restored with other members. Doing it again changes nothing. Errors: those of
+// the file system; kDataLoss for a dump that cannot be read.
 Status convert_membership(env::FileSystem& files, Storage& storage, membership::Cluster& cluster,
                           const log::Logger& logger);
 

@@ -85,6 +85,24 @@ class Backups(Case):
                 else:
                     self.check(self.restored(saved, number // 2, [f"--bump-revision={BUMP}", "--mark-compacted"]), revision + BUMP)
 
+    def test_etcdctl_34_restores_ours_with_other_members(self) -> None:
+        """It leaves the saved cluster's members in the database."""
+        source = self.source(self.ours)
+        saved = source.directory / "saved.db"
+        self.run_tool(self.ctls[1], f"--endpoints={source.endpoint}", "snapshot", "save", saved)
+        members = self.members_of([self.ours] * 3, start=False)
+        peers = ",".join(f"{member.name}={member.peer_url}" for member in members)
+        for member in members:
+            self.run_tool(cluster.oracle_bin() / "etcdctl", "snapshot", "restore", saved, f"--data-dir={member.data_dir}", f"--name={member.name}",
+                          f"--initial-cluster={peers}", f"--initial-advertise-peer-urls={member.peer_url}")
+        for _ in range(2):
+            members.start()
+            self.ctl(members[0], "put", "new", "v")
+            self.assertEqual(self.ctl(members[1], "get", "k3", "--keys-only").split(), ["k3"])
+            self.assertEqual(self.ctl(members[2], "member", "list").count("started"), 3)
+            for member in members:
+                member.kill()
+
     def test_a_copied_database(self) -> None:
         """It has no hash, and the tools have to be told so."""
         for number, binary in enumerate((self.stock, self.ours)):
