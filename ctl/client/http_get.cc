@@ -4,6 +4,7 @@
 #include <future>
 #include <utility>
 
+#include "common/net/address.h"
 #include "common/net/tcp_dialer.h"
 #include "ctl/client/network.h"
 
@@ -57,6 +58,27 @@ Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials
   gone->get_future().wait();
   if (response.ok()) return response;
   return Status(response.status().code(), explain_tls_error(response.status().message(), tls));
+}
+
+Status try_connecting(const std::string& url) {
+  constexpr uint64_t kConnectTimeoutMs = 2'000;
+  const Result<net::Address> address = net::parse_address(url);
+  GATEHOUSE_RETURN_IF_ERROR(address.status());
+  struct Attempt {
+    net::TcpDialer dialer{network_loop(), {.timeout_ms = kConnectTimeoutMs}};
+    std::unique_ptr<net::Dial> dial;
+  };
+  const auto ended = std::make_shared<std::promise<Status>>();
+  std::unique_ptr<Attempt> attempt;  // of the network's thread until the promise is kept
+  network_loop().post([&, ended] {
+    attempt = std::make_unique<Attempt>();
+    attempt->dial =
+        attempt->dialer.dial(address->to_string(), [&attempt, ended](const auto& stream) {
+          network_loop().destroy_later(std::move(attempt));
+          ended->set_value(stream.status());
+        });
+  });
+  return ended->get_future().get();
 }
 
 Result<double> process_memory(const std::string& endpoint, const Credentials& tls) {

@@ -18,4 +18,7 @@ Result<httpio::Response> http_get(const std::string& endpoint, const Credentials
 // The resident memory of the process behind an endpoint, in bytes, as its metrics say.
 Result<double> process_memory(const std::string& endpoint, const Credentials& tls);
 
+// Opens a connection to the address in the URL, without TLS, and closes it.
+Status try_connecting(const std::string& url);
+
 }  // namespace gatehouse::ctl

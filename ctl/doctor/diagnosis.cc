@@ -118,7 +118,23 @@ class Diagnosis {
     return survey_.has_stopped_member() ? kSeeCondition : lost_quorum_remedy(members_);
   }
 
+  // Adding it again with the listed URL would not help if that URL is the mistake.
+  std::string unstarted_member_remedy(const SurveyedMember& member) const {
+    const std::string start = "start it with the settings that `member add` printed. If " +
+                              peer_url_list(member) + " is not its peer URL, ";
+    if (survey_.quorum_confirmed || leader_of(survey_) != nullptr) {
+      return start + "run `gatehousectl member remove " + hex(member.id) +
+             "`, and add it with the right one";
+    }
+    const auto has_data = [](const SurveyedMember& each) { return each.started && !each.learner; };
+    if (std::ranges::count_if(members_, has_data) != 1)
+      return start + "restore the quorum first, as described above";
+    return start + "restart " + std::ranges::find_if(members_, has_data)->name +
+           " once with --force-new-cluster, and add it with the right one and --learner";
+  }
+
   std::string silent_member_remedy(const SurveyedMember& member) const {
+    if (!member.started) return unstarted_member_remedy(member);
     const std::string check =
         "check its process, log and volume. If its data is gone, or it exits with \"has lost "
         "data\", ";
@@ -225,6 +241,14 @@ class Diagnosis {
                 "check its --listen-peer-urls and --data-dir, its peer certificate and the "
                 "firewall. If its address has changed, run `gatehousectl member update " +
                     hex(member.id) + " --peer-urls=NEW-URL`, which needs a quorum");
+      }
+      if (!member.peer_url_error.empty()) {
+        note("members",
+             "this host cannot reach " + member.name + " at its registered peer URL " +
+                 peer_url_list(member) + ": " + member.peer_url_error,
+             "unless a firewall explains it, a new member could not join. If the address has "
+             "changed, run `gatehousectl member update " +
+                 hex(member.id) + " --peer-urls=NEW-URL`");
       }
       versions.insert(member.status->version());
       for (const std::string& error : member.status->errors()) {

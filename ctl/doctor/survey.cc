@@ -303,7 +303,8 @@ class Surveyor {
             probe.client ? "another member answers at " + probe.endpoint : probe.error.message();
       }
     }
-    if (listed.clienturls().empty()) member.error = "it was added but has never started";
+    member.started = !listed.clienturls().empty();
+    if (!member.started) member.error = "it was added but has never started";
   }
 
   // A cluster that was founded twice has one cluster ID, so histories and leaders count too.
@@ -360,7 +361,7 @@ class Surveyor {
   // peer ports are often closed to this host. They ask an etcd member at its client URL instead.
   void check_peer_urls() {
     auto& members = survey_.members;
-    if (members.size() < 2) return;
+    if (members.size() == 1) return check_sole_peer_url(members.front());
     const auto is_gatehouse = [](const SurveyedMember& each) {
       return each.client && !each.history.empty();
     };
@@ -377,6 +378,17 @@ class Surveyor {
         if (reports_failure(pages[i], member)) ++failed;
       }
       member.peer_urls_dead = is_gatehouse(member) && asked > 0 && failed == asked;
+    }
+  }
+
+  // No peer can be asked. The default URL is never used by another host.
+  static void check_sole_peer_url(SurveyedMember& member) {
+    if (!member.client || member.peer_urls == std::vector<std::string>{"http://localhost:2380"})
+      return;
+    for (const std::string& url : member.peer_urls) {
+      const Status status = try_connecting(url);
+      member.peer_url_error = status.message();
+      if (status.ok()) return;
     }
   }
 

@@ -34,6 +34,9 @@ struct SurveyedMember {
   std::vector<std::string> peer_urls;
   bool joining = false;  // it runs, and `error` says what it waits for
   bool peer_urls_dead = false;  // it answers clients, but no member that was asked reaches it
+  bool started = true;
+  // Of a sole member: why this host cannot connect to its peer URL.
+  std::string peer_url_error;
 };
 
 struct Survey {

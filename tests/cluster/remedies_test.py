@@ -7,7 +7,7 @@ import shutil
 from tests.cluster import support
 from tests.cluster.autopilot_support import put, wipe
 from tests.cluster.history_support import keys
-from tests.cluster.remedy_support import RemedyCase, await_problem, change_members, force, move
+from tests.cluster.remedy_support import RemedyCase, await_problem, change_members, force, move, run_tool
 from tests.lib import cluster
 from tests.lib.cluster import EtcdCluster, wait_for
 
@@ -84,6 +84,29 @@ class Remedies(RemedyCase):
         remedy = await_problem(members.endpoint, f"cannot reach m0 at its registered peer URL {dead}")
         change_members(members[1], *re.findall("`gatehousectl (.*?)`", remedy)[0].replace("NEW-URL", moved.peer_url).split())
         self.await_health(members)
+
+    def test_the_peer_url_of_a_sole_member_is_dead(self) -> None:
+        (member,) = self.members_of([support.MEMBER_BINARY()])
+        dead = member.peer_url
+        self.assertNotIn("peer URL", run_tool(member.endpoint, "doctor").stdout)
+        member.stop()
+        move(member)
+        member.start()
+        report = run_tool(member.endpoint, "doctor").stdout
+        self.assertIn(f"registered peer URL {dead}", report)
+        change_members(member, *re.findall("`gatehousectl (.*?NEW-URL)`", " ".join(report.split()))[0].replace("NEW-URL", member.peer_url).split())
+        self.assertNotIn("peer URL", run_tool(member.endpoint, "doctor").stdout)
+
+    def test_a_member_was_added_with_a_wrong_url(self) -> None:
+        for words, pattern in ((["--learner"], "`gatehousectl (member remove .*?)`"), ([], "restart m0 once with --force-new-cluster")):
+            members = self.members_of([support.MEMBER_BINARY()])
+            change_members(members[0], "member", "add", "m1", f"--peer-urls=http://127.0.0.1:{cluster.free_port()}", *words)
+            remedy = await_problem(members[0].endpoint, "has never started.*" + pattern)
+            if words:
+                change_members(members[0], *re.findall(pattern, remedy)[0].split())
+            else:
+                force(members[0])
+            self.await_health(members)
 
 
 if __name__ == "__main__":
