@@ -58,6 +58,7 @@ ClientSide::ClientSide(NodeState& node, RaftSide& raft, loop::EventLoop& main_lo
                          raft.operations(),
                          node_.background,
                          disk_reads_,
+                         disk_lists_,
                          state.storage.identity.cluster_id,
                          state.storage.identity.node_id,
                          std::string(kEtcdVersion),
@@ -132,7 +133,9 @@ void ClientSide::stop_workers() {
 void ClientSide::destroy_workers() {
   CHECK(servers_.empty());
   for (size_t i = 0; i < workers_.size(); ++i) loops_.run_on(i, [&] { workers_[i].reset(); });
-  disk_reads_.wait();  // its jobs read the database and post to the loops
+  // Their jobs read the database and post to the loops.
+  disk_reads_.wait();
+  disk_lists_.wait();
 }
 
 }  // namespace gatehouse::member

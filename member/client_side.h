@@ -45,6 +45,7 @@ class ClientSide {
   rpc::MemoryBudget sort_budget_{client_memory::budget_bytes()};
   loop::LoopThreads loops_;
   env::BackgroundThreads disk_reads_{"disk-read", kDiskReadThreads};
+  env::BackgroundThreads disk_lists_{"disk-list", kDiskReadThreads};
   std::optional<transcode::Transcoder> transcoder_;
   std::optional<web::Cors> cors_;
   rpc::HealthService health_;

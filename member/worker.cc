@@ -71,6 +71,7 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
                shared.operations,
                shared.background,
                shared.disk_reads,
+               shared.disk_lists,
                api::HeaderWriter(shared.cluster_id, shared.member_id, lane_->progress().term),
                views_,
                points_,

@@ -62,6 +62,7 @@ struct Shared {
   api::Operator& operations;
   env::BackgroundPool& background;
   env::BackgroundPool& disk_reads;
+  env::BackgroundPool& disk_lists;
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;
   std::string version;

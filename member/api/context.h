@@ -81,6 +81,8 @@ struct Context {
   Operator& operations;
   env::BackgroundPool& background;
   env::BackgroundPool& disk_reads;  // for reads that have missed the page cache
+  // For those of many keys, which keep a thread until they end.
+  env::BackgroundPool& disk_lists;
   HeaderWriter header;
   ViewCache& views;
   PointReads& points;

@@ -144,7 +144,8 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     const auto then = [this, found, now_us = context().lane.executor().now_us()] {
       tell(std::move(*found), now_us);
     };
-    missed ? read_from_disk(read, then) : read_in_background(read, then);
+    if (!missed) return read_in_background(read, then);
+    reach_ > kFewKeys ? list_from_disk(read, then) : read_from_disk(read, then);
   }
 
   void on_read(const PointReads::Outcome& outcome) override {
@@ -301,7 +302,7 @@ class RangeStream final : public rpc::ServerHandler {
 
   void read_from_disk(std::function<void()> read, std::function<void()> then) {
     loading_ = true;
-    context_.disk_reads.run(
+    context_.disk_lists.run(
         context_.lane.executor(),
         [read = std::move(read), call = lifetime_.observe()] {
           if (!call.expired()) read();

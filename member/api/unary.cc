@@ -69,8 +69,9 @@ Status Unary::for_client(const Status& status) const {
                                      ", but its response cannot be read"};
 }
 
-void Unary::read_from_disk(std::function<void()> read, std::function<void()> then) {
-  context_.disk_reads.run(
+void Unary::read_on(env::BackgroundPool& pool, std::function<void()> read,
+                    std::function<void()> then) {
+  pool.run(
       context_.lane.executor(),
       [read = std::move(read), call = lifetime_.observe()] {
         if (!call.expired()) read();
@@ -85,7 +86,7 @@ void Unary::read_in_background(std::function<void()> read, std::function<void()>
         if (backend::runs_from_cache(*unfinished)) *unfinished = nullptr;
       },
       [this, unfinished, then = std::move(then)] {
-        *unfinished ? read_from_disk(std::move(*unfinished), then) : then();
+        *unfinished ? list_from_disk(std::move(*unfinished), then) : then();
       });
 }
 

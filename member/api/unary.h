@@ -150,12 +150,20 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
         lifetime_.guard([then = std::move(then), memory = memory_] { then(); }));
   }
   // The same for a read that has missed the page cache. It is skipped if the call ends first.
-  void read_from_disk(std::function<void()> read, std::function<void()> then);
-  // The same for a long read. It is repeated by read_from_disk() if it misses, so that the
+  void read_from_disk(std::function<void()> read, std::function<void()> then) {
+    read_on(context_.disk_reads, std::move(read), std::move(then));
+  }
+  // The same for a read of many keys, which must not make short reads wait for a thread.
+  void list_from_disk(std::function<void()> read, std::function<void()> then) {
+    read_on(context_.disk_lists, std::move(read), std::move(then));
+  }
+  // The same for a long read. It is repeated by list_from_disk() if it misses, so that the
   // background pool stays free for other clients.
   void read_in_background(std::function<void()> read, std::function<void()> then);
 
  private:
+  void read_on(env::BackgroundPool& pool, std::function<void()> read, std::function<void()> then);
+
   // A response that is being planned in the background.
   struct Plan {
     apply::Outcome outcome;
