@@ -186,15 +186,16 @@ class SlowDisk(support.Case):
     def test_a_cold_get_does_not_wait_for_cold_lists(self) -> None:
         self.start(cluster.OURS, 1)
         self.evict()
-        self.file.delay_s = 0.05
+        self.file.delay_s, reads = 0.05, self.file.reads
         tasks = pathlib.Path(f"/proc/{self.member.process.pid}/task")
         with concurrent.futures.ThreadPoolExecutor(40) as pool:
             lists = [pool.submit(self.requests.read, 0, 3000) for _ in range(40)]
             wait_for(lambda: cluster.command("sh", "-c", f"cat {tasks}/*/comm")[1].count("disk-") >= 32, "the lists to take their threads")
             self.assertEqual(self.other.value(key(9500), timeout_s=TIMEOUT_S), value(9500))
-            self.assertFalse(any(each.done() for each in lists))
+            during_the_get = self.file.reads - reads
             self.file.delay_s = 0
             self.assertTrue(all(each.result() == values(0, 3000) for each in lists))
+        self.assertLess(during_the_get, (self.file.reads - reads) / 2, "the get waited for a list to end")
 
     def test_the_leader_renews_leases_while_applying_waits(self) -> None:
         self.start(cluster.OURS, 3)
