@@ -65,6 +65,13 @@ void founder_wiped_beside_its_cluster(Deployment& deployment) {
   require_waiting();
   deployment.isolate(founder);
   require_waiting();
+  if (world.kernel.one_in(2)) {
+    world.promised_from_ms = kNever;
+    deployment.kill(founder);
+    world.kernel.sockets().heal();
+    deployment.start(founder, /*join=*/false, {"--initial-cluster-token=another"});
+    deployment.require("a founding with a new token", [&] { return founder.ready(); });
+  }
   volumes.remount_and_finish();
 }
 
