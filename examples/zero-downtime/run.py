@@ -187,7 +187,7 @@ class Site:
         self.expect_fleet()
 
     def resolved(self) -> set[str]:
-        return set(self.edge.run(*manual.blocks(PAGE, "Find a service")).split())
+        return set(self.edge.run("busybox nslookup -type=a web.cluster.local 127.0.0.1:1053 | sed -n 's/^Address: //p'").split())
 
     def power_cut(self) -> None:
         """Cut the power of a host, after the last request"""

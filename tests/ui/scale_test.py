@@ -84,6 +84,8 @@ class Scale(UiCase):
         page.wait_for_text("#lost-count", "1")
         print(f"5,000 hosts were shown in {time.monotonic() - began:.1f} s")
         self.assertEqual(page.text("#host-count").split(), ["5", "000"])
+        page.wait_for_part("#services-note", "refreshed every 15 s")
+        self.keep_screenshot(page, "large-fleet")
         page.page.click("#more-hosts")
         self.assertEqual(page.texts("#hosts .mono"), ["10.0.19.249", *(f"10.0.0.{n}" for n in range(199))])
         page.page.fill("#filter", "10.0.17.123")
