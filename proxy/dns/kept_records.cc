@@ -6,10 +6,35 @@
 
 namespace gatehouse::dns {
 
-KeptRecords::KeptRecords(kept::Host& host, std::function<void()> on_change)
-    : instances_(
+KeptRecords::KeptRecords(env::Executor& executor, kept::Host& host, std::function<void()> on_change)
+    : executor_(executor),
+      instances_(
           host, [this](const std::string& key) { return live_.find(key) != nullptr; },
-          std::move(on_change)) {}
+          [this, on_change = std::move(on_change)] {
+            on_change();
+            if (instances_.settled()) wake();
+          }) {}
+
+bool KeptRecords::use(const std::vector<std::string>& paths, bool may_wait) {
+  using Use = kept::KeptInstances::Use;
+  may_wait = may_wait && executor_.now_ms() < started_ms_ + kStartMs && waiters() < kMaxWaiters;
+  bool waits = false;
+  for (const std::string& path : paths) {
+    instances_.use(path, may_wait ? Use::kAwaited : Use::kOnce);
+    waits = waits || (may_wait && instances_.pending(path));
+  }
+  return waits;
+}
+
+void KeptRecords::wait(UniqueFunction<void()> ready) {
+  waiters_.push_back(std::move(ready));
+  if (!timer_.armed()) timer_.arm(kMaxWaitMs);
+}
+
+void KeptRecords::wake() {
+  timer_.cancel();
+  for (auto& ready : std::exchange(waiters_, {})) ready();
+}
 
 mirror::Tree KeptRecords::merge(const mirror::Tree& live) {
   live_.diff(live, [&](const mirror::Entry& entry, bool added) {

@@ -5,8 +5,9 @@
 
 #include <functional>
 #include <string>
-#include <string_view>
+#include <vector>
 
+#include "common/base/unique_function.h"
 #include "proxy/kept/kept_instances.h"
 #include "proxy/mirror/tree.h"
 
@@ -14,14 +15,30 @@ namespace gatehouse::dns {
 
 class KeptRecords {
  public:
-  // `on_change` is called from a later turn when merge() may have another result for the same keys.
-  KeptRecords(kept::Host& host, std::function<void()> on_change);
+  static constexpr uint64_t kStartMs = 60'000;
+  static constexpr uint64_t kMaxWaitMs = 500;
+  static constexpr size_t kMaxWaiters = 256;
 
-  void use(std::string_view path) { instances_.use(path); }
+  // `on_change` is called from a later turn when merge() may have another result for the same keys.
+  KeptRecords(env::Executor& executor, kept::Host& host, std::function<void()> on_change);
+
+  // Notes that a query has used these paths. Returns true if it should wait(), which it does only
+  // with `may_wait` and soon after the start: a program that starts with the host may resolve a
+  // name only once.
+  bool use(const std::vector<std::string>& paths, bool may_wait);
+  // `ready` is called from a later turn, within kMaxWaitMs.
+  void wait(UniqueFunction<void()> ready);
+  size_t waiters() const { return waiters_.size(); }
   // `live` are the mirror's current keys. The added entries have no revision.
   mirror::Tree merge(const mirror::Tree& live);
 
  private:
+  void wake();
+
+  env::Executor& executor_;
+  const uint64_t started_ms_ = executor_.now_ms();
+  std::vector<UniqueFunction<void()>> waiters_;
+  env::Timer timer_{executor_, [this] { wake(); }};
   mirror::Tree live_;
   mirror::Tree added_;  // reused, so that the index does not see them change
   kept::KeptInstances instances_;

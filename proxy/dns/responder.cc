@@ -9,6 +9,9 @@ namespace gatehouse::dns {
 
 namespace {
 
+// In place of the host name that a query waits for.
+constexpr std::string_view kAwaitKept = ".";
+
 // A wider mirror matters when only it has a copy on disk, as after an upgrade.
 mirror::MirrorList::Items mirrors_of(const mirror::Mirrors& mirrors, const Zones& zones) {
   mirror::MirrorList::Items found;
@@ -51,7 +54,7 @@ void Responder::keep_instances(kept::Host& host) {
     indexed_.reset();
     update_index();
   };
-  kept_.emplace(host, index_again);
+  kept_.emplace(executor_, host, index_again);
   index_again();
 }
 
@@ -64,10 +67,12 @@ std::string Responder::respond(std::string_view message, Transport transport,
     return {};
   }
   const Answer& found = answer(*query);
-  if (kept_) {
-    for (const std::string& path : found.paths) kept_->use(path);
-  }
+  // It can wait only once, and an alias needs that for its target.
   const std::optional<Name> alias = external_alias(*query, found.response);
+  if (kept_ && kept_->use(found.paths, awaited != nullptr && !alias)) {
+    *awaited = kAwaitKept;
+    return {};
+  }
   std::optional<Response> completed;
   if (alias || !found.leases.empty()) {
     Response& copy = completed.emplace(found.response);
@@ -83,6 +88,11 @@ std::string Responder::respond(std::string_view message, Transport transport,
   count(*query, response.rcode);
   metrics_.seconds.observe(static_cast<double>(executor_.now_us() - started_us) / 1e6);
   return bytes;
+}
+
+void Responder::wait(const std::string& awaited, UniqueFunction<void()> ready) {
+  if (kept_ && awaited == kAwaitKept) return kept_->wait(std::move(ready));
+  if (external_) external_->wait(awaited, std::move(ready));
 }
 
 const Answer& Responder::answer(const Query& query) {

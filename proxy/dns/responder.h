@@ -47,15 +47,15 @@ class Responder {
   // Whether queries get answers other than SERVFAIL.
   bool ready() { return is_readable(update_index()); }
 
-  // "": there is nothing to answer. A caller that can wait passes `awaited`. If that is set to a
-  // host name, there is no response yet: call wait(), then respond() again without `awaited`.
+  // "": there is nothing to answer. A caller that can wait passes `awaited`. If that is set, there
+  // is no response yet: call wait(), then respond() again without `awaited`.
   std::string respond(std::string_view message, Transport transport,
                       std::string* awaited = nullptr);
-  void wait(const std::string& awaited, UniqueFunction<void()> ready) {
-    if (external_) external_->wait(awaited, std::move(ready));
-  }
+  void wait(const std::string& awaited, UniqueFunction<void()> ready);
   // The number of queries in wait().
-  size_t pending() const { return external_ ? external_->waiters() : 0; }
+  size_t pending() const {
+    return (external_ ? external_->waiters() : 0) + (kept_ ? kept_->waiters() : 0);
+  }
 
   const Metrics& metrics() const { return metrics_; }
   const LeaseTimes& leases() const { return leases_; }

@@ -36,17 +36,11 @@ Host::Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& diale
                             "templates because their port accepts connections.")),
       probes_(executor, dialer) {}
 
-bool Host::is_full() const {
-  size_t count = 0;
-  for (const KeptInstances* reader : readers_) count += reader->suspects_.size();
-  return count >= kMaxInstances;
-}
-
 std::map<std::string_view, std::string_view> Host::kept() const {
   std::map<std::string_view, std::string_view> all;
   for (const KeptInstances* reader : readers_) {
     for (const auto& [key, suspect] : reader->suspects_) {
-      if (suspect.confirmed && suspect.served()) all.emplace(key, suspect.address);
+      if (suspect.kept()) all.emplace(key, suspect.address);
     }
   }
   return all;
@@ -81,18 +75,29 @@ KeptInstances::~KeptInstances() {
 
 // ---- the names in use
 
-void KeptInstances::use(std::string_view path, bool lasting) {
+void KeptInstances::use(std::string_view path, Use how) {
   const uint64_t now = executor_.now_ms();
   auto name = used_.find(path);
   const bool known = name != used_.end() && now < name->second;
   if (name == used_.end()) {
     name = used_.emplace(path, 0).first;
   }
-  name->second = lasting ? UINT64_MAX : now + kUsedMs;
+  name->second = how == Use::kLasting ? UINT64_MAX : now + kUsedMs;
   if (known) return;
   unsearched_.emplace(path);
   if (used_.size() > kMaxNames) forget_names();
-  if (!searcher_.busy()) search_timer_.arm(std::max(search_at_ms_, now) - now);
+  awaited_ = awaited_ || how == Use::kAwaited;
+  schedule_search();
+}
+
+// Any client can query new names, so the searches are spaced.
+void KeptInstances::schedule_search() {
+  constexpr uint64_t kAwaitedSearchMs = 50;
+  if (searcher_.busy() || unsearched_.empty()) return;
+  const uint64_t now = executor_.now_ms();
+  const uint64_t due_ms =
+      searched_ms_ == 0 ? now : searched_ms_ + (awaited_ && !failing_ ? kAwaitedSearchMs : kReadMs);
+  search_timer_.arm(std::max(due_ms, now) - now);
 }
 
 // Keeps the half that was used last, so that queries for random names do not displace real ones.
@@ -116,9 +121,9 @@ bool KeptInstances::is_used(std::string_view key) const {
   return false;
 }
 
-// Any client can query new names, so there is at most one search per kReadMs.
 void KeptInstances::search() {
-  search_at_ms_ = executor_.now_ms() + kReadMs;
+  searched_ms_ = executor_.now_ms();
+  awaited_ = false;
   etcdserverpb::TxnRequest request;
   std::vector<std::string> paths;
   for (const std::string& path : unsearched_) {
@@ -127,7 +132,7 @@ void KeptInstances::search() {
     range.set_key(host_.keys_.status_of(paths.emplace_back(path)) + '#');
     range.set_range_end(prefix_end(host_.keys_.status_of(path) + '/'));
     range.set_keys_only(true);
-    range.set_serializable(true);  // what it finds is read again
+    range.set_serializable(true);
   }
   if (paths.empty()) return;
   searcher_.call(client::kTxn, request, [this, paths](const Status& status, const auto& markers) {
@@ -136,8 +141,7 @@ void KeptInstances::search() {
       for (const std::string& path : paths) unsearched_.erase(path);
     }
     on_found(markers);
-    const uint64_t ended = executor_.now_ms();
-    if (!unsearched_.empty()) search_timer_.arm(std::max(search_at_ms_, ended) - ended);
+    schedule_search();
     report_timer_.arm(0);
   });
 }
@@ -153,23 +157,23 @@ void KeptInstances::on_found(const etcdserverpb::TxnResponse& markers) {
 
 // ---- the suspects
 
-bool KeptInstances::set_record(Suspect& suspect, std::string_view value) {
+uint32_t KeptInstances::set_record(Suspect& suspect, std::string_view value) {
   etcd::LiveRecord record;
   if (!etcd::read_live_record(value, record).ok() || record.keep_s == 0 || record.port == 0 ||
       record.host.empty()) {
-    return false;
+    return 0;
   }
   suspect.value = value;
   suspect.address = net::Address{.host = record.host, .port = record.port}.to_string();
   suspect.keep_ms = uint64_t{record.keep_s} * 1000;
-  return true;
+  return record.ttl_s;
 }
 
 KeptInstances::Suspect* KeptInstances::add(std::string_view key) {
   if (suspects_.contains(key)) return nullptr;
-  if (host_.is_full()) {
+  if (suspects_.size() >= kMaxInstances) {
     LOG_WARN_LIMITED(host_.logger_, "too many instances have expired; not keeping this one",
-                     {"key", key}, {"limit", Host::kMaxInstances});
+                     {"key", key}, {"limit", kMaxInstances});
     return nullptr;
   }
   read_again_ = true;
@@ -179,8 +183,10 @@ KeptInstances::Suspect* KeptInstances::add(std::string_view key) {
 }
 
 void KeptInstances::on_deleted(std::string_view key, std::string_view value) {
-  Suspect last{.since_ms = executor_.now_ms(), .accepting = true};
-  if (!is_used(key) || !set_record(last, value)) return;
+  Suspect last{.since_ms = executor_.now_ms()};
+  const uint64_t ttl_s = is_used(key) ? set_record(last, value) : 0;
+  if (ttl_s == 0) return;
+  last.held_until_ms = last.since_ms + std::min(ttl_s * 1000, kMaxHoldMs);
   if (Suspect* const suspect = add(key)) *suspect = std::move(last);
 }
 
@@ -209,15 +215,23 @@ void KeptInstances::visit(
 }
 
 bool KeptInstances::settled() const {
-  const auto is_open = [](const auto& each) {
-    return !each.second.accepting && each.second.failures == 0;
-  };
-  return failing_ || (unsearched_.empty() && std::ranges::none_of(suspects_, is_open));
+  const auto is_undecided = [](const auto& each) { return each.second.undecided(); };
+  return failing_ || (unsearched_.empty() && std::ranges::none_of(suspects_, is_undecided));
+}
+
+bool KeptInstances::pending(const std::string& path) const {
+  if (failing_) return false;
+  for (auto each = suspects_.lower_bound(path);
+       each != suspects_.end() && each->first.starts_with(path); ++each) {
+    if (each->second.undecided()) return true;
+  }
+  return unsearched_.contains(path);
 }
 
 // ---- their markers
 
-// The reads are linearizable: a member that lags might still have the marker of a drained instance.
+// The reads are serializable, so that a drain also holds if the quorum is lost right after it. The
+// next round corrects the answer of a member that lags.
 void KeptInstances::read_markers(const std::string& after) {
   if (after.empty()) read_again_ = false;
   etcdserverpb::TxnRequest request;
@@ -228,6 +242,7 @@ void KeptInstances::read_markers(const std::string& after) {
     etcdserverpb::RangeRequest& range = *request.add_success()->mutable_request_range();
     range.set_key(host_.keys_.marker_key(next->first));
     range.set_keys_only(next->second.confirmed);
+    range.set_serializable(true);
   }
   if (asked.empty()) {
     if (!suspects_.empty()) read_timer_.arm(read_again_ ? 0 : kReadMs);
@@ -259,10 +274,10 @@ void KeptInstances::on_marker(const std::string& key, const etcdserverpb::RangeR
   if (suspect.confirmed) return;
   // A reader that was cut off may have missed a change of the record.
   const std::string known_address = suspect.address;
-  if (marker.kvs(0).lease() == 0 || !set_record(suspect, marker.kvs(0).value())) {
+  if (marker.kvs(0).lease() == 0 || set_record(suspect, marker.kvs(0).value()) == 0) {
     return drop(key, "its marker is invalid");
   }
-  if (suspect.address != known_address) suspect.accepting = false;
+  if (suspect.address != known_address) suspect.held_until_ms = 0;
   suspect.confirmed = true;
   LOG_WARN_LIMITED(host_.logger_,
                    "the lease of an instance has expired; keeping it while its port accepts "
@@ -279,10 +294,14 @@ void KeptInstances::tick() {
   const uint64_t now = executor_.now_ms();
   std::vector<std::string> expired;
   for (auto& [key, suspect] : suspects_) {
+    if (suspect.held_until_ms != 0 && now + kTickMs > suspect.held_until_ms) {
+      suspect.held_until_ms = 0;
+      if (!suspect.kept()) report_timer_.arm(0);
+    }
     if (suspect.keep_ms == 0) continue;  // its record is still to be read
     if (now + kTickMs > suspect.since_ms + suspect.keep_ms) {
       expired.push_back(key);
-    } else if (!suspect.probe && now >= suspect.probe_at_ms) {
+    } else if (suspect.confirmed && !suspect.probe && now >= suspect.probe_at_ms) {
       probe(key, suspect);
     }
   }
@@ -292,12 +311,12 @@ void KeptInstances::tick() {
 
 void KeptInstances::probe(const std::string& key, Suspect& suspect) {
   suspect.probe = host_.probes_.start(suspect.address, [this, key, &suspect](bool accepted) {
-    const bool served = suspect.served();
+    const bool kept = suspect.kept();
     suspect.probe.reset();
     suspect.accepting = suspect.accepting || accepted;
     suspect.failures = accepted ? 0 : suspect.failures + 1;
     suspect.probe_at_ms = executor_.now_ms() + (accepted ? kProbeMs : kReadMs);
-    if (!accepted || !served) report_timer_.arm(0);
+    if (!accepted || !kept) report_timer_.arm(0);
     // It is not probed again, because its address may be given to another host.
     if (suspect.failures == kMaxFailures) drop(key, "its port accepts no connections");
   });

@@ -5,10 +5,13 @@
 // The host deletes the marker together with the record, so a marker without a record proves that
 // the record has expired, however late a reader looks.
 //
-//   record is deleted ──> served, until a member answers ── no marker ──────────> dropped
+//   record is deleted ──> held for a few seconds ── no marker ──────────────────> dropped
 //                              │                                                    ^
 //   first use of a name ──> marker found ──> served while its port accepts ─────────┘
 //                                            (marker gone, three failed probes, or time is up)
+//
+// A held instance is served until its marker has been read and its port probed. Without those
+// answers it may have been drained, so it is hidden once its own DNS TTL has passed.
 //
 // Thread: the executor's.
 #pragma once
@@ -38,9 +41,6 @@ class KeptInstances;
 // What the readers of one proxy share. It outlives them, and its references outlive it.
 class Host {
  public:
-  // Further instances are not kept.
-  static constexpr size_t kMaxInstances = 2000;
-
   // `members` takes the proxy's own calls. `prefix` is that of the DNS records.
   Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer, std::string prefix,
        metrics::Registry& registry, log::Logger logger);
@@ -51,7 +51,6 @@ class Host {
  private:
   friend class KeptInstances;
 
-  bool is_full() const;
   // The addresses, by key.
   std::map<std::string_view, std::string_view> kept() const;
 
@@ -69,6 +68,8 @@ class KeptInstances {
   static constexpr uint64_t kReadMs = 1000;   // between reads of the markers
   static constexpr uint64_t kProbeMs = 5000;  // between probes of a port
   static constexpr int kMaxFailures = 3;      // the first one already hides the instance
+  static constexpr size_t kMaxInstances = 2000;
+  static constexpr uint64_t kMaxHoldMs = 5000;
   // A name that nobody has used for this long is forgotten.
   static constexpr uint64_t kUsedMs = 3'600'000;
   static constexpr size_t kMaxNames = 10'000;
@@ -80,9 +81,13 @@ class KeptInstances {
   KeptInstances(Host& host, IsLive is_live, std::function<void()> on_change);
   ~KeptInstances();
 
+  enum class Use : uint8_t {
+    kOnce,
+    kAwaited,  // a query is waiting for pending() to end
+    kLasting,  // until the reader is destroyed
+  };
   // The reader serves the record at `path`, a key without a trailing slash, and those below it.
-  // With `lasting`, it does so until it is destroyed.
-  void use(std::string_view path, bool lasting = false);
+  void use(std::string_view path, Use how);
   // The reader's records have changed. visit() shows the result at once.
   void on_deleted(std::string_view key, std::string_view value);
   void on_put(std::string_view key);
@@ -92,19 +97,24 @@ class KeptInstances {
       const std::function<void(const std::string& key, const std::string& value)>& visitor) const;
   // False until the markers of the used names have been looked for, and their ports probed.
   bool settled() const;
+  // The opposite, for one used path.
+  bool pending(const std::string& path) const;
 
  private:
   friend class Host;
 
   struct Suspect {
-    bool served() const { return accepting && failures == 0; }
+    bool served() const { return failures == 0 && (held_until_ms != 0 || kept()); }
+    bool kept() const { return confirmed && accepting && failures == 0; }
+    bool undecided() const { return !served() && failures == 0; }
 
     std::string value;
     std::string address;
     uint64_t since_ms = 0;
     uint64_t keep_ms = 0;
+    uint64_t held_until_ms = 0;  // 0: it is not held
     bool confirmed = false;  // its marker has been read
-    bool accepting = false;  // it was live in this reader, or has accepted a probe
+    bool accepting = false;  // it has accepted a probe
     int failures = 0;        // consecutive
     uint64_t probe_at_ms = 0;
     std::shared_ptr<PortProbes::Probe> probe;
@@ -113,9 +123,11 @@ class KeptInstances {
 
   void forget_names();
   bool is_used(std::string_view key) const;
-  static bool set_record(Suspect& suspect, std::string_view value);
+  // Returns the record's DNS TTL, or 0 if it cannot be kept.
+  static uint32_t set_record(Suspect& suspect, std::string_view value);
   Suspect* add(std::string_view key);
   void drop(const std::string& key, std::string_view why);
+  void schedule_search();
   void search();
   void on_found(const etcdserverpb::TxnResponse& markers);
   void read_markers(const std::string& after);
@@ -128,9 +140,10 @@ class KeptInstances {
   const IsLive is_live_;
   const std::function<void()> on_change_;
   std::map<std::string, uint64_t, std::less<>> used_;  // until when, by path
-  std::set<std::string> unsearched_;
+  std::set<std::string, std::less<>> unsearched_;
   Suspects suspects_;
-  uint64_t search_at_ms_ = 0;
+  uint64_t searched_ms_ = 0;
+  bool awaited_ = false;     // a query is waiting for the next search
   bool read_again_ = false;  // a suspect was added during the current round of reads
   bool failing_ = false;     // the last call has failed
   client::SerialCaller searcher_;

@@ -17,7 +17,7 @@ namespace gatehouse::kept {
 
 class PortProbes {
  public:
-  static constexpr size_t kMaxRunning = 128;
+  static constexpr size_t kMaxRunning = 512;
   static constexpr uint64_t kTimeoutMs = 2000;
 
   // Releasing it cancels the probe, also within `done`.

@@ -258,6 +258,8 @@ bool Feed::too_large(size_t bytes) {
   verifier_.reset();
   listing_.reset();
   copy_.reset();
+  // After a failed attempt, the ordinary changes of a fleet must not cause one list after another.
+  const bool eager = mirror_.condition().contents != Contents::kTooLarge;
   if (mirror_.by_use()) max_list_bytes_ = std::max(max_list_bytes_, bytes);
   set({Contents::kTooLarge, Audience::kUnknown,
        mirror_.by_use() ? Supply::kRefused : Supply::kList});
@@ -265,7 +267,7 @@ bool Feed::too_large(size_t bytes) {
   if (!mirror_.by_use()) {
     pause_timer_.arm(kTooLargePauseMs);
     shrink_poll_ = std::make_unique<ShrinkPoll>(
-        upstream_, mirror_.own_caller(), mirror_.range(),
+        upstream_, mirror_.own_caller(), mirror_.range(), eager,
         [this] { pause_timer_.arm(upstream_.entropy().next() % ShrinkPoll::kIntervalMs); });
   }
   mirrors_.demand.keeper.ring();

@@ -176,7 +176,7 @@ class Feed final : private rpc::ClientHandler,
   env::Timer pause_timer_;
 
   size_t max_list_bytes_;
-  std::optional<Listing> listing_;  // in progress
+  std::optional<Listing> listing_;           // in progress
   std::unique_ptr<ShrinkPoll> shrink_poll_;  // while a configured mirror is too large
   Sources listed_sources_;
   uint64_t listing_doubts_ = 0;         // Mirror::doubts() when the listing began

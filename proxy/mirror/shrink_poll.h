@@ -4,6 +4,7 @@
 // Thread: the upstream's loop. Destroy before the upstream.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -24,10 +25,13 @@ class ShrinkPoll {
   static constexpr uint64_t kIntervalMs = 2000;
 
   // `on_shrunk` is called once, from a later turn, when there are fewer keys than at the first
-  // answer. It may destroy the poll.
-  ShrinkPoll(upstream::Upstream& upstream, Caller caller, const etcd::KeyRange& range,
+  // answer or, if `eager`, than at any earlier one. It may destroy the poll.
+  ShrinkPoll(upstream::Upstream& upstream, Caller caller, const etcd::KeyRange& range, bool eager,
              std::function<void()> on_shrunk)
-      : upstream_(upstream), caller_(std::move(caller)), on_shrunk_(std::move(on_shrunk)) {
+      : upstream_(upstream),
+        caller_(std::move(caller)),
+        eager_(eager),
+        on_shrunk_(std::move(on_shrunk)) {
     request_.set_key(std::string(range.key));
     request_.set_range_end(std::string(range.end));
     request_.set_count_only(true);
@@ -43,8 +47,8 @@ class ShrinkPoll {
                            etcdserverpb::RangeResponse range;
                            if (!result.status.ok() || !rpc::parse_message(response, range).ok())
                              return;
-                           if (first_count_ < 0) first_count_ = range.count();
-                           if (range.count() >= first_count_) return;
+                           if (limit_ < 0 || eager_) limit_ = std::max(limit_, range.count());
+                           if (range.count() >= limit_) return;
                            timer_.cancel();
                            std::exchange(on_shrunk_, nullptr)();
                          });
@@ -52,9 +56,10 @@ class ShrinkPoll {
 
   upstream::Upstream& upstream_;
   const Caller caller_;
+  const bool eager_;
   std::function<void()> on_shrunk_;
   etcdserverpb::RangeRequest request_;
-  int64_t first_count_ = -1;
+  int64_t limit_ = -1;
   std::unique_ptr<rpc::ClientCall> call_;
   env::Timer timer_{upstream_.executor(), [this] { count(); }};
 };

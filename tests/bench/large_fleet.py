@@ -40,7 +40,7 @@ def commit(client: etcd_grpc.Client, puts: dict[str, str], deletions: list[str])
 
 
 def record_hosts(client: etcd_grpc.Client) -> None:
-    puts = {}
+    puts: dict[str, str] = {}
     for host in range(HOSTS):
         puts |= {f"/skydns-hosts/alive/big:host{host}@1": "1", f"/skydns-hosts/known/big:host{host}@1": host_record(host)}
         for path, address in instances(host).items():

@@ -71,6 +71,14 @@ class KeepIfLost(TroubleCase):
         application.close()
         wait_for(lambda: self.addresses() == 0 and rendered.read_text() == "[]", "the closed port to be noticed")
 
+    def test_a_service_that_was_removed_during_a_crash_is_not_kept(self):
+        flags = (f"--data-dir={self.scratch()}", "--services-address=127.0.0.1")
+        before = self.host([{"name": "web", "port": 80, "check": "none", "keep-if-lost": "1h"}], *flags)
+        wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+        before.kill()
+        self.host(unchecked("db", instance="a"), *flags)
+        wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
+
 
 class OneHost(TroubleCase):
     def test_clones_with_declared_instance_names_all_serve(self):

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -36,11 +37,15 @@ class HostPresence {
   size_t bytes() const { return record_.size(); }
 
   bool is_alive_key(const std::string& key) const { return key.starts_with(keys_.alive()); }
-  // `lease` is 0 unless the process is stopping. The response has the "lost" record, if any.
+  // `lease` is 0 unless the process is stopping. The response has the records that it replaces.
   void add_write(etcdserverpb::TxnRequest& txn, const std::string& alive_key, int64_t lease) const;
   void add_delete(etcdserverpb::TxnRequest& txn, const std::string& alive_key) const;
 
   void on_written();
+  // Is given each instance of a replaced record. May be null.
+  std::function<void(const std::string& path, const std::string& address)> on_former_instance;
+  // `replaced` is any pair that one of the host's writes has replaced.
+  void on_replaced(const mvccpb::KeyValue& replaced) const;
   void suspend(const Status& why, uint64_t now_ms);
   // Ends a suspension that has lasted long enough; each is twice as long as the previous one.
   void retry(uint64_t now_ms) { suspended_ = suspended_ && now_ms < retry_at_ms_; }

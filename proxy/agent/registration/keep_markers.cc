@@ -2,16 +2,23 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
+
+#include "etcd/client/requests.h"
+#include "etcd/errors.h"
+#include "etcd/services/live_record.h"
 
 namespace gatehouse::agent {
 
 KeepMarkers::KeepMarkers(env::Executor& executor, rpc::CallTarget& members,
-                         const etcd::ServiceKeys& keys, int64_t ttl_s, log::Logger logger)
+                         const etcd::ServiceKeys& keys, int64_t ttl_s, log::Logger logger,
+                         OnRead on_read)
     : executor_(executor),
       members_(members),
       keys_(keys),
       ttl_s_(ttl_s),
-      logger_(std::move(logger)) {}
+      logger_(std::move(logger)),
+      on_read_(std::move(on_read)) {}
 
 LeasedRecords& KeepMarkers::lease_for(uint32_t keep_s) {
   // Frequent renewals keep what is left of the lease close to its TTL.
@@ -27,9 +34,45 @@ void KeepMarkers::set(const std::string& key, const std::string& value, uint32_t
   if (keep_s != 0) lease_for(keep_s).set(keys_.marker_key(key), value);
 }
 
-void KeepMarkers::erase_inherited(const std::string& key, const std::string& value,
-                                  uint32_t keep_s) {
-  if (keep_s != 0) lease_for(keep_s).erase_inherited(keys_.marker_key(key), value);
+void KeepMarkers::erase_inherited(const std::string& key, const std::string& value) {
+  etcd::LiveRecord record;
+  if (!etcd::read_live_record(value, record).ok() || record.keep_s == 0) return;
+  lease_for(record.keep_s).erase_inherited(keys_.marker_key(key), value);
+}
+
+void KeepMarkers::read(const std::string& key, std::string origin) {
+  unread_.try_emplace(key, std::move(origin));
+  if (!caller_.busy() && !timer_.armed()) timer_.arm(0);
+}
+
+void KeepMarkers::stop_reading() {
+  caller_.cancel();
+  timer_.cancel();
+  unread_.clear();
+}
+
+void KeepMarkers::read_next() {
+  etcdserverpb::TxnRequest request;
+  std::vector<std::string> asked;
+  for (auto next = unread_.begin(); next != unread_.end() && std::ssize(asked) < batch_; ++next) {
+    client::then_get(request, keys_.marker_key(asked.emplace_back(next->first)));
+  }
+  if (asked.empty()) return;
+  caller_.call(client::kTxn, request, [this, asked](const Status& status, const auto& markers) {
+    const bool denied = status.code() == StatusCode::kPermissionDenied;
+    // A role may cover only some services, which matters only if one of them has a marker.
+    const bool split = asked.size() > 1 &&
+                       (etcd::errors::kTooManyOps.matches(status) || (denied && !leases_.empty()));
+    if (split) batch_ = static_cast<int>(asked.size() / 2);
+    timer_.arm(status.ok() || denied || split ? 0 : LeasedRecords::kRetryMs);
+    if (split || (!status.ok() && !denied)) return;
+    for (int i = 0; i < std::ssize(asked); ++i) {
+      const std::string origin = unread_.extract(asked[i]).mapped();
+      const bool found =
+          i < markers.responses_size() && markers.responses(i).response_range().kvs_size() > 0;
+      on_read_(asked[i], origin, found ? markers.responses(i).response_range().kvs(0).value() : "");
+    }
+  });
 }
 
 bool KeepMarkers::written(const std::string& key) const {

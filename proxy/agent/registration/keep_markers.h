@@ -2,10 +2,14 @@
 // live record that outlives it by that time, unless it is deleted (proxy/kept/kept_instances.h).
 // Services with the same time share a lease.
 //
+// A crash or a restore can leave a marker that this process knows nothing of, and which would keep
+// a drained instance in DNS. The owner therefore has the keys read that may be its own.
+//
 // Thread: the executor's.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 
@@ -16,23 +20,33 @@ namespace gatehouse::agent {
 
 class KeepMarkers {
  public:
+  // `value` is empty if there is no marker, or the proxy may not read it.
+  using OnRead = std::function<void(const std::string& key, const std::string& origin,
+                                    const std::string& value)>;
+
   // `ttl_s` is that of the live records. The references outlive it.
   KeepMarkers(env::Executor& executor, rpc::CallTarget& members, const etcd::ServiceKeys& keys,
-              int64_t ttl_s, log::Logger logger);
+              int64_t ttl_s, log::Logger logger, OnRead on_read);
 
   // These take the key of the live record, and otherwise behave as those of LeasedRecords. A
   // `keep_s` of 0 means that the record has no marker.
   void set(const std::string& key, const std::string& value, uint32_t keep_s);
   void erase(const std::string& key) { set(key, "", 0); }
-  void erase_inherited(const std::string& key, const std::string& value, uint32_t keep_s);
+  void erase_inherited(const std::string& key, const std::string& value);
   bool written(const std::string& key) const;
   bool inherited(const std::string& key) const;
   std::string problem(const std::string& key) const;
+
+  // Reads the marker, until a member answers. `origin` is only passed on to `on_read`.
+  void read(const std::string& key, std::string origin);
+  void stop_reading();
 
   LeasedRecords& lease_for(uint32_t keep_s);
   std::map<uint32_t, LeasedRecords>& leases() { return leases_; }
 
  private:
+  void read_next();
+
   env::Executor& executor_;
   rpc::CallTarget& members_;
   const etcd::ServiceKeys& keys_;
@@ -41,6 +55,11 @@ class KeepMarkers {
   metrics::Registry unexported_;
   const metrics::Gauge count_ = unexported_.gauge("markers", "");
   std::map<uint32_t, LeasedRecords> leases_;  // by keep_s
+  const OnRead on_read_;
+  std::map<std::string, std::string> unread_;  // the origins, by key
+  int batch_ = kMaxOperations;
+  client::SerialCaller caller_{executor_, members_, /*timeout_ms=*/5000};
+  env::Timer timer_{executor_, [this] { read_next(); }};
 };
 
 }  // namespace gatehouse::agent

@@ -253,10 +253,15 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
     LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
   }
   for (const auto& result : response.responses()) {
-    const int64_t replaced = result.response_put().prev_kv().lease();  // of the "alive" key
-    if (replaced != 0 && replaced != records_.lease) previous_lease_ = replaced;
+    const mvccpb::KeyValue& replaced = result.response_put().prev_kv();
+    if (records_.is_presence(replaced.key()) && replaced.lease() != 0 &&
+        replaced.lease() != records_.lease) {
+      previous_lease_ = replaced.lease();
+    }
+    if (presence_ != nullptr) presence_->on_replaced(replaced);
     // The host was listed as lost. If this call fails, the empty lease of that record expires.
     for (const mvccpb::KeyValue& lost : result.response_delete_range().prev_kvs()) {
+      presence_->on_replaced(lost);
       if (lost.lease() == 0) continue;
       caller_.call(client::kLeaseRevoke, client::revoke_request(lost.lease()),
                    [this](const Status&, const auto&) { step(); });

@@ -45,6 +45,10 @@ LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, 
     const bool marked = record.starts_with(keys_.records()) && markers_.written(record);
     return marked ? keys_.marker_key(record) : "";
   });
+  presence_->on_former_instance = [this](const std::string& path, const std::string& address) {
+    const std::string record = keys_.record_key(path);
+    if (!instances_.contains(record) && !records_.written(record)) markers_.read(record, address);
+  };
   if (options_.always_observe) observe_hosts();
   if (!options_.tracks_lost_hosts) retry_presence();
 }
@@ -93,6 +97,8 @@ void LocalServices::update() {
     }
     erase_record(key_in_use(instance->first));
     statuses_.erase(status_key(instance->first));
+    erase_strays(instance->first);
+    unmarked_.erase(instance->first);
     moved_.erase(instance->first);
     judged_.erase(instance->first);
     instance = instances_.erase(instance);
@@ -106,6 +112,7 @@ void LocalServices::update() {
       instance.reset();
       instance = std::make_unique<Instance>(context_, service, host, inherited_,
                                             [this, key = key] { publish(key); });
+      read_markers(key);
     }
     // After an upgrade, the adopted lease shows which name the previous process used.
     if (!judged_.contains(key) && records_.written(clone_key(key))) {
@@ -148,7 +155,7 @@ bool LocalServices::inspect_leftover(const mvccpb::KeyValue& record) {
   });
   if (!records_.is_own_lease(record.lease())) return leads_here;
   if (!leads_here && !whole_host && declared == instances_.end()) return false;
-  markers_.erase_inherited(record.key(), record.value(), live.keep_s);
+  markers_.erase_inherited(record.key(), record.value());
   records_.erase_inherited(record.key(), record.value());
   return true;
 }
@@ -162,12 +169,8 @@ const std::string* LocalServices::drain_of(const Declaration& service) const {
 void LocalServices::erase_inherited(const std::string& key) {
   const Instance& instance = *instances_.at(key);
   const std::string value = record_value(instance.service(), instance.host());
-  const uint32_t keep_s = instance.service().keep_s;
-  markers_.erase_inherited(key, value, keep_s);
-  markers_.erase_inherited(clone_key(key), value, keep_s);
   records_.erase_inherited(key, value);
   if (instance.service().owner.empty()) return;
-  markers_.erase_inherited(qualified_key(instance.service()), value, keep_s);
   records_.erase_inherited(qualified_key(instance.service()), value);
 }
 
@@ -234,14 +237,21 @@ void LocalServices::publish(const std::string& key) {
     // A process that crashed has left its record, which would stay in rotation until it expires.
     if (judged_.insert(key).second && !instance.drained()) erase_inherited(key);
     erase_record(key_in_use(key));
+    erase_strays(key);
+    unmarked_.erase(key);
     publish_status(key);
   } else if (instance.state() == Health::State::kHealthy) {
+    // The name of a kept instance is not free, although it has no record.
+    if (instance.service().keep_s != 0 && !moved_.contains(key) && !unmarked_.contains(key) &&
+        records_.value(key).empty()) {
+      return markers_.read(key, key);
+    }
     judged_.insert(key);
     LeasedRecords::OnTaken taken;
     if (!moved_.contains(key)) taken = std::bind_front(&LocalServices::on_taken, this, key);
     records_.set(key_in_use(key), record_value(instance.service(), instance.host()),
                  std::move(taken));
-    mark(key_in_use(key), instance);
+    mark(key);
     statuses_.erase(status_key(key));
   }
 }
@@ -261,11 +271,54 @@ void LocalServices::publish_status(const std::string& key) {
   statuses_.set(status_key(key), etcd::service_status_value(status));
 }
 
+std::set<std::string> LocalServices::possible_keys(const std::string& key) const {
+  const Declaration& service = instances_.at(key)->service();
+  return {key, clone_key(key), service.owner.empty() ? key : qualified_key(service)};
+}
+
+void LocalServices::read_markers(const std::string& key) {
+  for (const std::string& record : possible_keys(key)) markers_.read(record, key);
+}
+
+void LocalServices::on_marker(const std::string& record, const std::string& origin,
+                              const std::string& value) {
+  const auto instance = instances_.find(origin);
+  if (instance == instances_.end()) {
+    const auto former = etcd::parse_live_record(value);
+    const auto is_in_use = [&](const auto& each) { return each.second == record; };
+    if (!former || former->address != origin || instances_.contains(record) ||
+        std::ranges::any_of(moved_, is_in_use))
+      return;
+    return markers_.erase_inherited(record, value);
+  }
+  etcd::LiveRecord marker;
+  const bool valid = etcd::read_live_record(value, marker).ok();
+  if (valid && marker.host == instance->second->host()) {
+    strays_[origin][record] = value;
+  } else if (valid && record == origin && instance->second->service().keep_s != 0 &&
+             !moved_.contains(origin) && records_.value(origin).empty()) {
+    statuses_.erase(status_key(origin));
+    on_taken(origin, value, /*lingering=*/false);
+  }
+  if (record == origin) unmarked_.insert(origin);
+  publish(origin);
+}
+
 // The marker follows the record, whose key may turn out to belong to another host.
-void LocalServices::mark(const std::string& record, const Instance& instance) {
-  if (instance.service().keep_s == 0) return markers_.erase(record);
-  if (records_.current(record))
-    markers_.set(record, records_.value(record), instance.service().keep_s);
+void LocalServices::mark(const std::string& key) {
+  const std::string& record = key_in_use(key);
+  const uint32_t keep_s = instances_.at(key)->service().keep_s;
+  if (keep_s == 0) markers_.erase(record);
+  if (!records_.current(record)) return;
+  if (keep_s != 0 && strays_.contains(key)) strays_.at(key).erase(record);  // it is overwritten
+  erase_strays(key);
+  markers_.set(record, records_.value(record), keep_s);
+}
+
+void LocalServices::erase_strays(const std::string& key) {
+  const auto strays = strays_.extract(key);
+  if (!strays) return;
+  for (const auto& [record, value] : strays.mapped()) markers_.erase_inherited(record, value);
 }
 
 void LocalServices::erase_record(const std::string& record) {
@@ -283,7 +336,7 @@ void LocalServices::on_written(const std::string& record, bool accepted) {
     if (moved == moved_.end()) return;
     instance = instances_.find(moved->first);
   }
-  if (accepted) mark(record, *instance->second);
+  if (accepted) mark(instance->first);
   if (accepted ? refused_.erase(record) > 0 : refused_.insert(record).second) publish_host();
 }
 
@@ -324,16 +377,23 @@ void LocalServices::reclaim_names() {
   if (reclaimable_.empty()) return;
   etcdserverpb::TxnRequest request;
   while (!reclaimable_.empty() && request.success_size() < kMaxOperations) {
-    client::then_get(request, reclaimable_.extract(reclaimable_.begin()).value());
+    const std::string key = reclaimable_.extract(reclaimable_.begin()).value();
+    const bool may_be_kept = declared_.contains(key) && declared_.at(key).keep_s != 0;
+    client::then_get(request, key);
+    client::then_get(request, may_be_kept ? keys_.marker_key(key) : key);
   }
   const auto done = [this, request](const Status&, const etcdserverpb::TxnResponse& holders) {
-    for (int i = 0; i < std::min(holders.responses_size(), request.success_size()); ++i) {
+    const auto is_held = [&](int i) {
+      return !holders.responses(i).response_range().kvs().empty();
+    };
+    for (int i = 0; i + 1 < std::min(holders.responses_size(), request.success_size()); i += 2) {
       const std::string& key = request.success(i).request_range().key();
-      if (!holders.responses(i).response_range().kvs().empty() || withdrawn_ ||
-          !moved_.contains(key) || !records_.confirmed(moved_.at(key)) ||
+      if (is_held(i) || is_held(i + 1) || withdrawn_ || !moved_.contains(key) ||
+          !records_.confirmed(moved_.at(key)) ||
           instances_.at(key)->state() != Health::State::kHealthy || instances_.at(key)->drained()) {
         continue;
       }
+      unmarked_.insert(key);
       const std::string former = moved_.extract(key).mapped();
       publish(key);
       erase_record(former);
@@ -368,6 +428,7 @@ const std::string& LocalServices::key_in_use(const std::string& key) const {
 void LocalServices::withdraw(UniqueFunction<void()> done) {
   withdrawn_ = true;
   lost_hosts_.reset();
+  markers_.stop_reading();
   struct Pending {
     size_t left;
     UniqueFunction<void()> done;
@@ -385,6 +446,8 @@ void LocalServices::reconcile() {
   records_.reconcile();
   statuses_.reconcile();
   for (auto& [keep_s, lease] : markers_.leases()) lease.reconcile();
+  if (withdrawn_) return;
+  for (const auto& [key, instance] : instances_) read_markers(key);
 }
 
 // One line for each check: its key and its failure, both quoted. A passing check has "".
@@ -392,6 +455,7 @@ void LocalServices::reconcile() {
 std::string LocalServices::hand_over() {
   withdrawn_ = true;
   lost_hosts_.reset();
+  markers_.stop_reading();
   std::ostringstream state;
   state << std::quoted(kRecordsEntry) << ' ' << std::quoted(records_.save()) << '\n';
   state << std::quoted(kStatusesEntry) << ' ' << std::quoted(statuses_.save()) << '\n';
@@ -457,9 +521,12 @@ void LocalServices::describe(debug::Part& part) const {
     const std::string problem = records_.problem(key_in_use(key));
     // A drain waits until the record is certainly gone, and a resume until it is certainly there.
     const std::string& record = key_in_use(key);
+    const auto may_be_marked = [this](const std::string& each) {
+      return markers_.written(each) || markers_.inherited(each);
+    };
     const bool registered = instance->drained()
                                 ? records_.written(record) || records_.inherited(record) ||
-                                      markers_.written(record) || markers_.inherited(record)
+                                      std::ranges::any_of(possible_keys(key), may_be_marked)
                                 : records_.confirmed(record);
     describe_name(part, instance->service());
     part.add("registered", registered && problem.empty());

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -100,8 +101,13 @@ class LocalServices {
   void retry_presence();
   void publish_status(const std::string& key);
   void on_written(const std::string& record, bool accepted);
-  // Both take the key in use.
-  void mark(const std::string& record, const Instance& instance);
+  // Every key that the instance may have had.
+  std::set<std::string> possible_keys(const std::string& key) const;
+  void read_markers(const std::string& key);
+  // `origin` is the key of a declared instance, or the address of a former one.
+  void on_marker(const std::string& record, const std::string& origin, const std::string& value);
+  void mark(const std::string& key);
+  void erase_strays(const std::string& key);
   void erase_record(const std::string& record);
   void erase_inherited(const std::string& key);
   void search_leftovers();
@@ -128,6 +134,10 @@ class LocalServices {
   // Keys held by another host with the same name, and the keys used in their place.
   std::map<std::string, std::string> moved_;
   std::set<std::string> refused_;  // keys in use that the members have not let this host write
+  // Markers of an instance that an earlier process or a restore may have left: their values by
+  // record. They stay until the instance has been judged.
+  std::map<std::string, std::map<std::string, std::string>> strays_;
+  std::set<std::string> unmarked_;  // keys at which no other host's instance is being kept
   bool withdrawn_ = false;
   std::set<std::string> judged_;  // keys that this process has published as healthy or not
   rpc::CallTarget& members_;
@@ -143,7 +153,9 @@ class LocalServices {
   std::set<std::string> reclaimable_;
   env::Timer reclaim_timer_{context_.executor, [this] { reclaim_names(); }};
   client::SerialCaller reclaim_caller_{context_.executor, members_, /*timeout_ms=*/5000};
-  KeepMarkers markers_{context_.executor, members_, keys_, options_.lease.ttl_s, context_.logger};
+  KeepMarkers markers_{
+      context_.executor,    members_,        keys_,
+      options_.lease.ttl_s, context_.logger, std::bind_front(&LocalServices::on_marker, this)};
   LeasedRecords records_;
   LeasedRecords statuses_;
   Leftovers leftovers_{context_.executor, members_, options_.lease.lifetime_ms(),

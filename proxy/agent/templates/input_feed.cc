@@ -91,7 +91,8 @@ void InputFeed::on_copies(const PrefixSet::Copies& copies) {
     if (!copy.changed) continue;
     const Input::Values before = std::exchange(copies_[prefix], copy).values;
     if (!kept_ || !service_prefixes_.contains(prefix)) continue;
-    kept_->use(std::string_view(prefix).substr(0, prefix.size() - 1), /*lasting=*/true);
+    kept_->use(std::string_view(prefix).substr(0, prefix.size() - 1),
+               kept::KeptInstances::Use::kLasting);
     for (const auto& [name, value] : before) {
       if (!copy.values.contains(name)) kept_->on_deleted(prefix + name, value);
     }

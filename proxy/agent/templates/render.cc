@@ -61,6 +61,15 @@ std::optional<mustache::data> instance_of(const std::string& name, const std::st
   }
   const std::string host = service->host_text();
   if (host.empty() || host != as_one_word(host)) return std::nullopt;
+  if (const size_t colon = host.find(':'); service->name && colon != std::string::npos) {
+    // A hand-written record may have its port there.
+    const bool has_port =
+        colon > 0 && ascii::parse_integer<uint16_t>(host.substr(colon + 1)).value_or(0) != 0;
+    if (!has_port || service->port != 0) return std::nullopt;
+  }
+  // An IPv6 address has brackets only if it has a port.
+  const bool has_ip =
+      service->address.size() == 4 || (!service->address.empty() && service->port != 0);
   mustache::list tags;
   for (const std::string& tag : service->tags) tags.emplace_back(as_one_word(tag));
   mustache::object meta;
@@ -70,7 +79,7 @@ std::optional<mustache::data> instance_of(const std::string& name, const std::st
       {"instance", as_one_word(name)},
       {"label", as_label(name)},
       {"host", host},
-      {"has-ip", mustache::data(!service->address.empty())},
+      {"has-ip", mustache::data(has_ip)},
       {"port", std::to_string(service->port)},
       {"address", service->port == 0 ? host : address.to_string()},
       {"priority", std::to_string(service->priority)},

@@ -131,6 +131,7 @@ class Services {
                  operations,
                  background_,
                  background_,
+                 background_,
                  api::HeaderWriter(1, 0xab, process.lane().progress().term),
                  views_,
                  points_,

@@ -77,7 +77,7 @@ class KeepIfLost : public ::testing::Test {
     sim_.run_until_idle();
   }
   void start_reader() {
-    reader_.emplace(kept_host_, [] {});
+    reader_.emplace(sim_, kept_host_, [] {});
   }
 
   // Whether the reader serves the instance. Like a reload, it skips what it has missed.
@@ -93,7 +93,7 @@ class KeepIfLost : public ::testing::Test {
       }
     }
     reader_->merge(mirror_);
-    if (uses_name_) reader_->use(kService);
+    if (uses_name_) reader_->use({kService}, /*may_wait=*/false);
     sim_.run_until_idle();
     return reader_->merge(mirror_).find(kKey) != nullptr;
   }
@@ -208,6 +208,46 @@ TEST_F(KeepIfLost, AFailedCheckAfterACrashHolds) {
   });
 }
 
+TEST_F(KeepIfLost, AFailedCheckAfterACrashHoldsWithAnotherDeclaration) {
+  expect_late_reader_to_drop([this] {
+    set_port(81, false);
+    web_.tags = {"new"};
+    web_.keep_s = 0;
+    start_host();
+    sim_.advance(7000);
+  });
+}
+
+TEST_F(KeepIfLost, ADrainHoldsAfterARestoreOfItsMarker) {
+  const std::string marker = "/skydns-status/local/cluster/web/a#keep";
+  const std::string value = cluster_.keys().at(marker);
+  set_drained(true);
+  pass(60'000);
+  cluster_.grant(1, 3600);
+  cluster_.put(marker, value, /*lease=*/1);
+  expect_late_reader_to_drop([this] { host_->reconcile(); });
+}
+
+TEST_F(KeepIfLost, ADrainHoldsIfTheReaderIsCutOffRightAfterSeeingIt) {
+  set_drained(true);
+  mirror_ = {};
+  reader_link_.cut = true;
+  EXPECT_LE(pass(60'000), uint64_t{web_.ttl_s} * 1000);
+}
+
+TEST_F(KeepIfLost, ACloneDoesNotTakeTheNameOfAKeptInstance) {
+  expire();
+  LocalServices clone(sim_, cluster_.target, *dialer_, commands_,
+                      {.prefix = "/skydns", .domain = "cluster.local"}, metrics_, log::Logger());
+  clone.set_host_address("10.0.0.2");
+  Declaration same = web_;
+  same.checks.front().kind = CheckOptions::Kind::kNone;
+  clone.declare({same});
+  EXPECT_EQ(pass(60'000), 60'000U);
+  EXPECT_FALSE(registered());
+  EXPECT_TRUE(cluster_.keys().contains(std::string(kKey) + "-10-0-0-2"));
+}
+
 TEST_F(KeepIfLost, AnOrderlyStopHolds) {
   expect_late_reader_to_drop([this] { host_->withdraw([] {}); });
 }
@@ -250,7 +290,7 @@ TEST_F(KeepIfLost, RandomIncidents) {
   std::mt19937 random(seed);
   bool check_passes = true;
   for (int i = 0; i < 300; ++i) {
-    switch (random() % 7) {
+    switch (random() % 8) {
       case 0:
         host_link_.cut = !host_link_.cut;
         break;
@@ -269,12 +309,18 @@ TEST_F(KeepIfLost, RandomIncidents) {
       case 5:
         start_host(host_->hand_over());
         break;
+      case 6:
+        web_.tags = {std::to_string(i)};
+        web_.keep_s = random() % 3 * 60;
+        start_host();
+        break;
       default:
         start_reader();
     }
-    const uint64_t ms = random() % 30'000;
+    const uint64_t ms = random() % 40'000;
     pass(ms);
-    if (ms < 10'000 || host_link_.cut || reader_link_.cut) continue;
+    // The record of a crashed process with another declaration has to expire.
+    if (ms < kTtlMs + 5000 || host_link_.cut || reader_link_.cut) continue;
     ASSERT_EQ(served(), check_passes && !drained_) << "step " << i;
   }
 }

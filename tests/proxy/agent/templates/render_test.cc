@@ -26,9 +26,13 @@ TEST(Render, Services) {
 TEST(Render, ValuesThatEveryLoadBalancerAccepts) {
   Input input;
   input.services["web"] = {{"a", R"({"host":"10.0.0.1","weight":25600})"},
-                           {"b c", R"({"host":"fd00::1","weight":1280})"},
+                           {"b c", R"({"host":"fd00::1","port":80,"weight":1280})"},
                            {"d", R"({"host":"10.0.0.2","weight":1})"},
-                           {"e", R"({"host":"nowhere.invalid"})"}};
+                           {"e", R"({"host":"nowhere.invalid"})"},
+                           {"f", R"({"host":"::1"})"}};
+  input.services["odd"] = {
+      {"a", R"({"host":"x:y"})"}, {"b", R"({"host":"x:99999"})"}, {"c", R"({"host":"x:80"})"}};
+  EXPECT_EQ(rendered("{{#services.odd}}{{address}}{{/services.odd}}", input), "x:80");
   input.services["db"] = {{"a", R"({"host":"10.0.0.1"})"}};
   EXPECT_EQ(rendered("{{#services}}{{#instances}}{{#has-ip}}{{label}}={{weight256}} {{/has-ip}}"
                      "{{/instances}}{{/services}}",
