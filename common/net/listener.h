@@ -26,7 +26,7 @@ struct ListenerOptions {
   // a connection or two each, theirs should not be the same.
   size_t first_worker = 0;
   // The process depends on these connections (a member's peers). They may use reserved descriptors,
-  // are never evicted, and their TLS handshakes run at normal priority.
+  // and are never evicted.
   bool essential = false;
 };
 

@@ -41,7 +41,7 @@ Status with_backup_progress(const std::string& title, const std::string& unit, W
 
 // An explicit --command-timeout replaces the limit for listings. Its usual few seconds would be too short.
 backup::Patience choose_patience(const Invocation& in) {
-  backup::Patience patience{.attempts = kS3Attempts};
+  backup::Patience patience{.attempts = kS3Attempts, .gradual = false};
   if (in.flags.given("command-timeout")) {
     const int64_t given_ms = in.flags.duration("command-timeout") / std::chrono::milliseconds(1);
     patience.listing_ms =

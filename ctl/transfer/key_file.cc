@@ -121,7 +121,7 @@ class KeyFileReader {
           line_,
           R"(the export is truncated: it has no "end" line. To import the remaining keys, remove its "format" line)");
     }
-    if (textlike_keys_ > 0 && textlike_keys_ >= encoded_keys_) {
+    if (has_short_word_ || (textlike_keys_ > 0 && textlike_keys_ >= encoded_keys_)) {
       return error_on_line(
           first_textlike_line_,
           std::string("the value looks like text, but would be decoded as base64: ") +
@@ -181,16 +181,26 @@ class KeyFileReader {
     return add(fields, std::move(entry));
   }
 
+  static bool encodes_to_short_word(const std::string& decoded) {
+    constexpr size_t kShortBytes = 6;
+    if (decoded.size() > kShortBytes) return false;
+    const std::string source = codec::base64_encode(decoded);
+    const auto consists_of = [&](const char* characters) { return source.find_first_not_of(characters) == std::string::npos; };
+    return consists_of("0123456789") || consists_of("abcdefghijklmnopqrstuvwxyz");
+  }
+
   // Text such as "8080" can be valid base64, but it then has no padding and decodes to binary data.
-  // The other values of the file show whether it may really be that.
+  // A short number or word is always refused. Otherwise the other values of the file decide.
   void note_encoding(const std::string& decoded, bool marked) {
     if (decoded.empty()) return;
     const bool padded = decoded.size() % 3 != 0;
     if (marked || padded || is_readable_text(decoded)) {
       ++encoded_keys_;
-    } else if (textlike_keys_++ == 0) {
-      first_textlike_line_ = line_;
+      return;
     }
+    const bool first_short_word = !has_short_word_ && encodes_to_short_word(decoded);
+    has_short_word_ = has_short_word_ || first_short_word;
+    if (textlike_keys_++ == 0 || first_short_word) first_textlike_line_ = line_;
   }
 
   Status read_etcdctl_entry(RecordFields& fields) {
@@ -229,6 +239,7 @@ class KeyFileReader {
   uint64_t encoded_keys_ = 0;   // see note_encoding()
   uint64_t textlike_keys_ = 0;
   uint64_t first_textlike_line_ = 0;
+  bool has_short_word_ = false;
   bool has_export_lines_ = false;
   std::optional<uint64_t> declared_keys_;
   bool response_has_keys_ = false;

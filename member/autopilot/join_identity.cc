@@ -65,6 +65,7 @@ bool is_foreign_cluster(const JoinState& state, uint64_t cluster_id) {
   bool same_token = false;
   bool reports_token = false;
   bool expected = false;
+  bool founded = true;
   for (const PeerView& peer : state.peers) {
     if (peer.kind != PeerView::Kind::kMember || peer.cluster_id != cluster_id) continue;
     if (shares_history(state, peer)) return false;
@@ -75,12 +76,15 @@ bool is_foreign_cluster(const JoinState& state, uint64_t cluster_id) {
         same_name || (entry != nullptr && (entry->name.empty() || entry->name == state.name));
     same_token = same_token || has_token(peer, state.token);
     reports_token = reports_token || peer.history.has_value();
+    founded = founded && (!peer.history || peer.history->record.history.origin == etcd::History::Origin::kFounded);
     expected = expected || (entry != nullptr && !state.founder && !state.may_join);
   }
   // Without a list nothing is decided yet, and a rejoin in progress has passed this check.
   if (!listed || state.replaces != 0) return false;
   // As in etcd, the token does not matter with --initial-cluster-state=existing.
   if (configured && expected) return false;
+  // A restore has its own token, and often leaves the founder's flags as they were.
+  if (state.founder && !configured && same_name && !founded) return false;
   const bool token_matters =
       membership::hash_token(state.token) != 0 || (!configured && !state.may_join);
   return (token_matters && reports_token && !same_token) || (!configured && !same_name);

@@ -119,6 +119,7 @@ class Joiner {
   std::map<std::string, PeerView> urls_;  // of peers, with what is known before they answer
   autopilotpb::Candidate candidate_;
   bool applying_ = false;                   // candidate_ is offered to the cluster
+  bool was_listed_ = false;  // it is a sole founder, and its own cluster has listed it
   uint64_t applying_to_ = 0;                // its ID
   std::optional<uint64_t> inspected_data_;  // data_identity() at the start
   bool data_arrived_ = false;               // other data has appeared since

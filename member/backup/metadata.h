@@ -53,7 +53,7 @@ struct Floors {
   uint64_t snapshots = 0;  // and their parts
   uint64_t archive = 0;
 
-  // Floors only rise, so the higher of two is also true.
+  // Floors only rise, unless objects are undeleted, so the higher of two is also true.
   Floors combined_with(const Floors& other) const;
   friend bool operator==(const Floors&, const Floors&) = default;
 };

@@ -62,6 +62,9 @@ struct Patience {
   int attempts = 1;  // see S3Client
   // A server sends nothing while it skips the delete markers of a versioned bucket.
   uint64_t listing_ms = 600'000;
+  // A listing starts with the limit below, which doubles for its directory after each timeout. So a
+  // lost request is noticed promptly. That suits a caller who tries again.
+  bool gradual = true;
   // The log is not shipped while a member lists the generations.
   uint64_t root_listing_ms = transfer_timeout_ms(size_t{1} << 20);
 };

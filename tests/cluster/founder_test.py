@@ -85,6 +85,23 @@ class Founder(RemedyCase):
     def test_after_a_restore(self) -> None:
         self.check_replacement(self.restored())
 
+    def test_after_a_restore_that_left_its_token_behind(self) -> None:
+        members = self.restored()
+        members[0].argv.append("--initial-cluster-token=leftover")
+        self.start_empty(members[0])
+
+    def test_keeps_waiting_when_a_restored_cluster_removes_it(self) -> None:
+        members = self.restored()
+        founder, identity = members[0], members.id_of(members[0])
+        founder.argv.append("--initial-cluster-token=leftover")
+        self.start_empty(founder)
+        change_members(members[1], "member", "remove", identity)
+        printed = change_members(members[1], "member", "add", founder.name, f"--peer-urls={founder.peer_url}")
+        wait_for(lambda: "the settings that `member add` printed" in put(founder, "refused"), "the founder to see its new entry")
+        self.assertFalse(founder.data_dir.exists())
+        founder.stop()
+        self.join(founder, printed)
+
     def test_after_a_change_of_address(self) -> None:
         members = self.grown()
         move(members[0])

@@ -192,7 +192,8 @@ class Export(backup_support.Case):
     def test_text_in_an_array_is_not_decoded(self):
         member = self.member(backup=False)
         port = {"key": "/app/port", "value": "8080"}
-        for objects in ([port], [port, {"key": "/app/secret", "value": b64("ab")}, {"key": "/app/empty", "value": ""}]):
+        ports = [{"key": f"/app/{number}", "value": number} for number in ("1443", "1445", "8080")]  # two decode to UTF-8
+        for objects in ([port], ports, [port, {"key": "/app/secret", "value": b64("ab")}, {"key": "/app/empty", "value": ""}]):
             self.assertRegex(self.load(member, json.dumps(objects), "--yes", code=3), "looks like text.*one object on each line")
         self.assertEqual(values(member), {})
         self.load(member, json.dumps(port), "--yes")

@@ -1,8 +1,11 @@
 #include "member/backup/s3/target.h"
 
+#include <algorithm>
+#include <map>
 #include <set>
 
 #include "common/base/ascii.h"
+#include "common/base/mutex.h"
 #include "member/backup/s3/client.h"
 
 namespace gatehouse::backup {
@@ -66,7 +69,15 @@ class S3Target final : public Target {
   Result<Listing> list(const std::string& directory, const std::string& start_after) override {
     if (directory.empty())
       return list_prefix(config_.prefix, start_after, patience_.root_listing_ms);
-    return list_prefix(config_.prefix + directory + "/", start_after, patience_.listing_ms);
+    const std::string kind = directory.substr(directory.rfind('/') + 1);
+    const uint64_t timeout_ms = listing_timeout_ms(kind);
+    const uint64_t began_ms = transport_->monotonic_ms();
+    Result<Listing> entries = list_prefix(config_.prefix + directory + "/", start_after, timeout_ms);
+    const uint64_t took_ms = transport_->monotonic_ms() - began_ms;
+    const MutexLock lock(mutex_);
+    // The next listing may start further back, so a quick one lowers the limit only a little.
+    if (entries.ok() || took_ms >= timeout_ms) listing_ms_[kind] = std::max(2 * took_ms, timeout_ms - timeout_ms / 32);
+    return entries;
   }
 
   Status remove(const std::string& path) override {
@@ -78,6 +89,12 @@ class S3Target final : public Target {
   void cancel() override { transport_->cancel(); }
 
  private:
+  uint64_t listing_timeout_ms(const std::string& kind) {
+    if (!patience_.gradual) return patience_.listing_ms;
+    const MutexLock lock(mutex_);
+    return std::clamp(listing_ms_[kind], patience_.root_listing_ms, patience_.listing_ms);
+  }
+
   // Names are relative to the last "/" of the prefix.
   Result<Listing> list_prefix(const std::string& prefix, const std::string& start_after,
                               uint64_t timeout_ms) {
@@ -135,6 +152,8 @@ class S3Target final : public Target {
   const Patience patience_;
   const std::unique_ptr<S3Transport> transport_;
   S3Client client_;
+  Mutex mutex_;
+  std::map<std::string, uint64_t> listing_ms_ GUARDED_BY(mutex_);  // by "log", "parts" and so on
 };
 
 }  // namespace

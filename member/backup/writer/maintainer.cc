@@ -275,6 +275,21 @@ bool Maintainer::skip_unreadable(const std::string& generation, const Status& er
   return true;
 }
 
+// An operator may have removed delete markers. Pruning above those objects would leave a gap.
+Result<bool> Maintainer::lower_floors_if_undeleted(const Generation& own) {
+  if (floors_.snapshots == 0) return false;
+  // Undeleted objects matter if they adjoin the retained ones, so the listing need not go far back.
+  const uint64_t first = own.snapshots.front().point.index;
+  const uint64_t reach = std::min(first, own.snapshots.back().point.index - first);
+  const Result<std::vector<SnapshotName>> found =
+      list_snapshots(*target_, generation_, /*archived=*/false, first - reach);
+  GATEHOUSE_RETURN_IF_ERROR(found.status());
+  if (found->empty() || found->front().point.index >= floors_.snapshots) return false;
+  GATEHOUSE_RETURN_IF_ERROR(target_->put(check_path(generation_), verdict_.encode(Floors())));
+  floors_ = {};
+  return true;
+}
+
 Status Maintainer::prune(const std::vector<Generation>& catalog, bool in_charge) {
   Retention retention(*target_, catalog, ages_,
                       {.minimum = Policy::of(options_), .merge_grace = merge_batch(options_)});
@@ -285,6 +300,11 @@ Status Maintainer::prune(const std::vector<Generation>& catalog, bool in_charge)
   if (!in_charge || options_.never_delete) return {};
   const Result<Retention::Paths> expired = retention.expired(catalog.front());
   GATEHOUSE_RETURN_IF_ERROR(expired.status());
+  const std::vector<SnapshotName>& snapshots = catalog.front().snapshots;
+  if (!snapshots.empty() && std::ranges::count(*expired, snapshots.front().path(generation_)) > 0) {
+    const Result<bool> lowered = lower_floors_if_undeleted(catalog.front());
+    if (!lowered.ok() || *lowered) return lowered.status();
+  }
   for (size_t i = 0; i < std::min(expired->size(), kMaxRemovalsPerPass); ++i) {
     GATEHOUSE_RETURN_IF_ERROR(target_->remove((*expired)[i]));
   }

@@ -57,6 +57,7 @@ class Maintainer {
   Status watch_head(const std::string& generation);
   // Whether the error only makes another generation unreadable. Warns once per generation.
   bool skip_unreadable(const std::string& generation, const Status& error);
+  Result<bool> lower_floors_if_undeleted(const Generation& own);
   Status prune(const std::vector<Generation>& catalog, bool in_charge);
 
   const Options options_;

@@ -104,6 +104,17 @@ TEST_F(VersionedBucketTest, AReaderFindsUndeletedObjects) {
   EXPECT_EQ(hours_kept(), 19U);
 }
 
+TEST_F(VersionedBucketTest, RetentionLeavesNoGapAboveUndeletedObjects) {
+  run(20 * kHourMs);
+  target_.objects.merge(deleted_);
+  for (int hour = 0; hour < 6; ++hour) {
+    run(kHourMs);
+    const Generation whole = *read_generation(target_, own().name, Floors());
+    EXPECT_EQ(whole.windows().size(), 1U) << hour;
+  }
+  EXPECT_LE(hours_kept(), 7U);
+}
+
 TEST_F(VersionedBucketTest, ChecksListOnlyTheEndOfAMergedLog) {
   options_.retention = std::chrono::hours(24);
   options_.log_interval = std::chrono::minutes(5);  // batches of 12 segments

@@ -50,7 +50,8 @@ void require_founder_to_stop(Deployment& deployment, const MemberHost& founder) 
 void founder_wiped_beside_its_cluster(Deployment& deployment) {
   World& world = deployment.world();
   MemberHost& founder = world.members.front();
-  if (world.kernel.one_in(2)) restore_with_a_bump(deployment);  // which changes the cluster ID
+  const bool restored = world.kernel.one_in(2);
+  if (restored) restore_with_a_bump(deployment);  // which changes the cluster ID
   if (world.members.size() == 2) world.promised_from_ms = kNever;
   Unmounted volumes(deployment);
   volumes.unmount(founder);
@@ -70,7 +71,12 @@ void founder_wiped_beside_its_cluster(Deployment& deployment) {
     deployment.kill(founder);
     world.kernel.sockets().heal();
     deployment.start(founder, /*join=*/false, {"--initial-cluster-token=another"});
-    deployment.require("a founding with a new token", [&] { return founder.ready(); });
+    // After a restore, a founder's token often differs from its cluster's.
+    if (restored) {
+      require_waiting();
+    } else {
+      deployment.require("a founding with a new token", [&] { return founder.ready(); });
+    }
   }
   volumes.remount_and_finish();
 }
