@@ -185,7 +185,9 @@ class KeyFileReader {
     constexpr size_t kShortBytes = 6;
     if (decoded.size() > kShortBytes) return false;
     const std::string source = codec::base64_encode(decoded);
-    const auto consists_of = [&](const char* characters) { return source.find_first_not_of(characters) == std::string::npos; };
+    const auto consists_of = [&](const char* characters) {
+      return source.find_first_not_of(characters) == std::string::npos;
+    };
     return consists_of("0123456789") || consists_of("abcdefghijklmnopqrstuvwxyz");
   }
 

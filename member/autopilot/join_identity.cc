@@ -76,7 +76,8 @@ bool is_foreign_cluster(const JoinState& state, uint64_t cluster_id) {
         same_name || (entry != nullptr && (entry->name.empty() || entry->name == state.name));
     same_token = same_token || has_token(peer, state.token);
     reports_token = reports_token || peer.history.has_value();
-    founded = founded && (!peer.history || peer.history->record.history.origin == etcd::History::Origin::kFounded);
+    founded = founded && (!peer.history ||
+                          peer.history->record.history.origin == etcd::History::Origin::kFounded);
     expected = expected || (entry != nullptr && !state.founder && !state.may_join);
   }
   // Without a list nothing is decided yet, and a rejoin in progress has passed this check.

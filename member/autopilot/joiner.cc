@@ -353,7 +353,10 @@ void Joiner::decide() {
     }
     // `member remove` is the first step of a replacement, and must not start an empty cluster.
     if (step.kind == JoinStep::Kind::kFound && was_listed_) step = {JoinStep::Kind::kWait, reason_};
-    was_listed_ = was_listed_ || (deps_.sole_founder != nullptr && std::ranges::any_of(state.peers, [&](const PeerView& peer) { return own_entry(state, peer) != nullptr; }));
+    was_listed_ = was_listed_ || (deps_.sole_founder != nullptr &&
+                                  std::ranges::any_of(state.peers, [&](const PeerView& peer) {
+                                    return own_entry(state, peer) != nullptr;
+                                  }));
     take(step);
   };
   alias_finder_.find(state_.own_urls, possible_aliases(state_), on_aliases);

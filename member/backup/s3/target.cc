@@ -72,11 +72,13 @@ class S3Target final : public Target {
     const std::string kind = directory.substr(directory.rfind('/') + 1);
     const uint64_t timeout_ms = listing_timeout_ms(kind);
     const uint64_t began_ms = transport_->monotonic_ms();
-    Result<Listing> entries = list_prefix(config_.prefix + directory + "/", start_after, timeout_ms);
+    Result<Listing> entries =
+        list_prefix(config_.prefix + directory + "/", start_after, timeout_ms);
     const uint64_t took_ms = transport_->monotonic_ms() - began_ms;
     const MutexLock lock(mutex_);
     // The next listing may start further back, so a quick one lowers the limit only a little.
-    if (entries.ok() || took_ms >= timeout_ms) listing_ms_[kind] = std::max(2 * took_ms, timeout_ms - timeout_ms / 32);
+    if (entries.ok() || took_ms >= timeout_ms)
+      listing_ms_[kind] = std::max(2 * took_ms, timeout_ms - timeout_ms / 32);
     return entries;
   }
 

@@ -162,12 +162,20 @@ TEST_F(S3TargetTest, StartsAfterTheGivenNameAndRepeatsABrokenPage) {
   EXPECT_THAT(target_->list("g", "").status().message(), HasSubstr("not an S3 listing"));
 }
 
-TEST_F(S3TargetTest, AMemberWaitsLongForAllListingsButThatOfTheGenerations) {
+TEST_F(S3TargetTest, AMemberWaitsLongerAfterEachTimeoutExceptForTheGenerations) {
   server_->hangs = true;
-  EXPECT_FALSE(target_->list("", "").ok());
-  EXPECT_LT(server_->elapsed_ms, 15'000U);
-  EXPECT_FALSE(target_->list("g/log", "").ok());
-  EXPECT_GT(server_->elapsed_ms, 600'000U);
+  const auto wait_ms = [this](const std::string& directory) {
+    const uint64_t before_ms = server_->elapsed_ms;
+    EXPECT_FALSE(target_->list(directory, "").ok());
+    return server_->elapsed_ms - before_ms;
+  };
+  EXPECT_LT(wait_ms("g/log"), 15'000U);
+  for (int i = 0; i < 5; ++i) wait_ms("g/log");
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_THAT(wait_ms("g/log"), testing::AllOf(testing::Ge(600'000U), testing::Lt(615'000U)));
+    EXPECT_LT(wait_ms(""), 15'000U);
+  }
+  EXPECT_LT(wait_ms("g/parts"), 15'000U);
 }
 
 TEST_F(S3TargetTest, ContinuesAShortRange) {
