@@ -246,13 +246,18 @@ Exit drain(Invocation& in) {
   CTL_RETURN_IF_FAILED(send_change(in, proxy, "PUT",
                                    until_restart ? "/drain?until=restart" : "/drain",
                                    in.flags.text("reason"), changed));
-  CTL_RETURN_IF_FAILED(
-      wait_for_cluster(in, proxy, in.words.empty() ? "" : service_id(changed), true));
-  CTL_RETURN_IF_FAILED(wait_for_leftovers(proxy, changed));
-  if (const Exit refused = guard.check(); !refused.ok()) {
-    CTL_RETURN_IF_FAILED(send_change(in, proxy, "DELETE", "/drain", "", changed));
-    return refused;
+  Exit outcome = wait_for_cluster(in, proxy, in.words.empty() ? "" : service_id(changed), true);
+  if (!outcome.ok() && guard.active()) {
+    outcome.message =
+        "not drained: the members did not confirm the drain, which --min-healthy needs";
   }
+  if (outcome.ok()) outcome = wait_for_leftovers(proxy, changed);
+  if (outcome.ok()) outcome = guard.check();
+  // A pending drain would take effect later, without the guard.
+  if (!outcome.ok() && guard.active()) {
+    CTL_RETURN_IF_FAILED(send_change(in, proxy, "DELETE", "/drain", "", changed));
+  }
+  CTL_RETURN_IF_FAILED(outcome);
   if (in.flags.boolean("wait")) wait_for_caches(instances);
   return report_change(in, changed, "drained");
 }

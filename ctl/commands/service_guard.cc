@@ -44,13 +44,17 @@ Exit DrainGuard::count(bool& listed) {
     add_parameter(path, "service", name);
     JsonValue page;
     CTL_RETURN_IF_FAILED(proxy_.send({.path = path}, page));
-    uint64_t others = 0;
+    if (proxy_.saw_stale_list()) {
+      return {kExitError, "not drained: --min-healthy needs a current list of " + name};
+    }
+    std::set<std::string> addresses;  // a renamed host may have two records
     for (const JsonValue& each : page["instances"].elements()) {
       if (each["service"].text() != name) continue;
       const bool own = leaving.contains(each["address"].text());
       listed = listed || own;
-      others += own ? 0 : 1;
+      if (!own) addresses.insert(each["address"].text());
     }
+    const uint64_t others = addresses.size();
     if (others < min_healthy_) {
       return {kExitError, "not drained: " + name + " would have " + std::to_string(others) +
                               " healthy instance" + (others == 1 ? "" : "s") +

@@ -19,6 +19,8 @@ class DrainGuard {
   Exit start(const std::vector<JsonValue>& instances);
   // Again after it, because another host may have passed its guard at the same moment.
   Exit check();
+  // Whether a drain that does not pass check() must be undone.
+  bool active() const { return !guarded_.empty(); }
 
  private:
   // Sets `listed` if the cluster's list has one of the guarded instances.

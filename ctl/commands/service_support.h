@@ -25,6 +25,8 @@ class LocalProxy {
   std::vector<std::string> rejected_declarations();
   // Logs in, if there is a user, and sends the request with the token.
   Exit send(httpio::OneRequest::Content request, JsonValue& answer);
+  // Whether an answer has come from a copy that has lost contact with the members.
+  bool saw_stale_list() const { return warned_of_age_; }
 
  private:
   Exit ask(const httpio::OneRequest::Content& request, JsonValue& answer);

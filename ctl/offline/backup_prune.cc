@@ -55,13 +55,18 @@ Result<Retention::Paths> plan_retention(BackupReader& reader, const Retention::R
   return paths;
 }
 
-Result<Retention::Paths> plan_whole_generation(const backup::Generation& generation) {
+Result<Retention::Paths> plan_whole_generation(backup::Target& target,
+                                               const backup::Generation& generation) {
   if (backup::distance_ms(backup::wall_clock_ms(), generation.updated_ms()) < backup::kInactiveMs) {
     return invalid_argument(
         "generation " + generation.name +
         " was written in the last minute; stop its cluster or change its --backup-to first");
   }
-  return Retention::all_objects(generation);
+  // Undeleted objects may lie below the recorded floors.
+  const Result<backup::Generation> whole =
+      backup::read_generation(target, generation.name, backup::Floors());
+  GATEHOUSE_RETURN_IF_ERROR(whole.status());
+  return Retention::all_objects(*whole);
 }
 
 void print_prune_plan(Output& out, backup::Generation generation,
@@ -107,7 +112,8 @@ Exit run_backup_prune(Invocation& in) {
   CTL_RETURN_IF_ERROR(reader.check_readable_after(reader.updated_ms()));
   Exit outcome;
   const Result<Retention::Paths> paths =
-      all ? plan_whole_generation(catalog.front()) : plan_retention(reader, rules, outcome);
+      all ? plan_whole_generation(reader.target(), catalog.front())
+          : plan_retention(reader, rules, outcome);
   CTL_RETURN_IF_ERROR(paths.status());
 
   const std::set<std::string> lookup(paths->begin(), paths->end());

@@ -41,13 +41,13 @@ Status with_backup_progress(const std::string& title, const std::string& unit, W
 
 // An explicit --command-timeout replaces the limit for listings. Its usual few seconds would be too short.
 backup::Patience choose_patience(const Invocation& in) {
-  backup::Patience patience{.attempts = kS3Attempts, .gradual = false};
+  backup::Patience patience{.attempts = kS3Attempts};
   if (in.flags.given("command-timeout")) {
     const int64_t given_ms = in.flags.duration("command-timeout") / std::chrono::milliseconds(1);
-    patience.listing_ms =
-        std::max(patience.root_listing_ms, static_cast<uint64_t>(std::max<int64_t>(given_ms, 0)));
+    patience.listing_ms = patience.root_listing_ms =
+        std::max(patience.first_listing_ms, static_cast<uint64_t>(std::max<int64_t>(given_ms, 0)));
   }
-  patience.root_listing_ms = patience.listing_ms;
+  patience.first_listing_ms = patience.listing_ms;
   return patience;
 }
 

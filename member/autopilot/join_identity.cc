@@ -84,8 +84,9 @@ bool is_foreign_cluster(const JoinState& state, uint64_t cluster_id) {
   if (!listed || state.replaces != 0) return false;
   // As in etcd, the token does not matter with --initial-cluster-state=existing.
   if (configured && expected) return false;
-  // A restore has its own token, and often leaves the founder's flags as they were.
-  if (state.founder && !configured && same_name && !founded) return false;
+  // A restore has its own token, and often leaves the founder's flags as they were. A matching name
+  // is reason enough to wait, but not to join.
+  if (state.only_founds && !configured && same_name && !founded) return false;
   const bool token_matters =
       membership::hash_token(state.token) != 0 || (!configured && !state.may_join);
   return (token_matters && reports_token && !same_token) || (!configured && !same_name);

@@ -52,6 +52,7 @@ struct JoinState {
   std::string name;
   std::string token;
   uint64_t initial_cluster_id = 0;
+  bool only_founds = false;  // without the autopilot: it founds or waits, but never joins
   // What the data directory has.
   membership::HistoryReport data;
   bool intact = false;  // it is only out of date

@@ -190,6 +190,7 @@ Status Joiner::read_flags() {
 void Joiner::prepare_sole_founding() {
   const membership::Member& self = founders_.emplace_back(*deps_.sole_founder);
   state_.founder = true;
+  state_.only_founds = true;
   state_.name = self.name;
   state_.token = deps_.options.initial_cluster_token;
   state_.own_urls = self.peer_urls;
@@ -353,10 +354,8 @@ void Joiner::decide() {
     }
     // `member remove` is the first step of a replacement, and must not start an empty cluster.
     if (step.kind == JoinStep::Kind::kFound && was_listed_) step = {JoinStep::Kind::kWait, reason_};
-    was_listed_ = was_listed_ || (deps_.sole_founder != nullptr &&
-                                  std::ranges::any_of(state.peers, [&](const PeerView& peer) {
-                                    return own_entry(state, peer) != nullptr;
-                                  }));
+    const auto lists_it = [&](const PeerView& peer) { return own_entry(state, peer) != nullptr; };
+    was_listed_ = was_listed_ || (state.only_founds && std::ranges::any_of(state.peers, lists_it));
     take(step);
   };
   alias_finder_.find(state_.own_urls, possible_aliases(state_), on_aliases);

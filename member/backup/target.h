@@ -62,11 +62,11 @@ struct Patience {
   int attempts = 1;  // see S3Client
   // A server sends nothing while it skips the delete markers of a versioned bucket.
   uint64_t listing_ms = 600'000;
-  // A listing starts with the limit below, which doubles for its directory after each timeout. So a
-  // lost request is noticed promptly. That suits a caller who tries again.
-  bool gradual = true;
-  // The log is not shipped while a member lists the generations.
-  uint64_t root_listing_ms = transfer_timeout_ms(size_t{1} << 20);
+  // The root has few markers, and is the first request to a server that may be silent.
+  uint64_t root_listing_ms = 60'000;
+  // The limit starts here, and doubles for a directory after each timeout. A lost request is thus
+  // noticed promptly, which suits a caller that tries again.
+  uint64_t first_listing_ms = transfer_timeout_ms(size_t{1} << 20);
 };
 
 }  // namespace gatehouse::backup

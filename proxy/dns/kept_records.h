@@ -28,13 +28,13 @@ class KeptRecords {
   bool use(const std::vector<std::string>& paths, bool may_wait);
   // `ready` is called from a later turn, within kMaxWaitMs.
   void wait(UniqueFunction<void()> ready);
+  // Ends every wait now.
+  void wake();
   size_t waiters() const { return waiters_.size(); }
   // `live` are the mirror's current keys. The added entries have no revision.
   mirror::Tree merge(const mirror::Tree& live);
 
  private:
-  void wake();
-
   env::Executor& executor_;
   const uint64_t started_ms_ = executor_.now_ms();
   std::vector<UniqueFunction<void()>> waiters_;

@@ -52,6 +52,10 @@ class Responder {
   std::string respond(std::string_view message, Transport transport,
                       std::string* awaited = nullptr);
   void wait(const std::string& awaited, UniqueFunction<void()> ready);
+  // Ends the waits for kept instances now.
+  void hurry() {
+    if (kept_) kept_->wake();
+  }
   // The number of queries in wait().
   size_t pending() const {
     return (external_ ? external_->waiters() : 0) + (kept_ ? kept_->waiters() : 0);

@@ -107,6 +107,7 @@ void Server::check_retired() {
 }
 
 void Server::close() {
+  responder_.hurry();  // no other process can answer a query that this one has read
   acceptor_.reset();
   if (datagrams_) datagrams_->close();
   if (retired_) std::exchange(retired_, nullptr)();

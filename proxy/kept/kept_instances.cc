@@ -78,14 +78,14 @@ KeptInstances::~KeptInstances() {
 void KeptInstances::use(std::string_view path, Use how) {
   const uint64_t now = executor_.now_ms();
   auto name = used_.find(path);
-  const bool known = name != used_.end() && now < name->second;
-  if (name == used_.end()) {
-    name = used_.emplace(path, 0).first;
-  }
+  // Searching again below a known name would bring back the instances that were dropped.
+  const bool known =
+      (name != used_.end() && now < name->second) || (unsearched_.empty() && is_used(path));
+  if (name == used_.end()) name = used_.emplace(path, 0).first;
   name->second = how == Use::kLasting ? UINT64_MAX : now + kUsedMs;
-  if (known) return;
-  unsearched_.emplace(path);
+  if (!known) unsearched_.emplace(path);
   if (used_.size() > kMaxNames) forget_names();
+  if (known) return;
   awaited_ = awaited_ || how == Use::kAwaited;
   schedule_search();
 }

@@ -79,6 +79,16 @@ class KeepIfLost(TroubleCase):
         self.host(unchecked("db", instance="a"), *flags)
         wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
 
+    def test_the_only_service_was_removed_during_a_crash(self):
+        directory = self.scratch()
+        (directory / "web.yaml").write_text("services: [{name: web, port: 80, check: none, keep-if-lost: 1h}]")
+        host = self.proxy([self.member], f"--services-dir={directory}", f"--data-dir={self.scratch()}")
+        wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+        host.kill()
+        (directory / "web.yaml").unlink()
+        host.start()
+        wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
+
 
 class OneHost(TroubleCase):
     def test_clones_with_declared_instance_names_all_serve(self):
@@ -110,6 +120,15 @@ class OneHost(TroubleCase):
             self.assertEqual(code, 1)
             self.assertIn("web.cluster.local would have 0 healthy instances", err)
         self.assertIn("127.0.0.2", self.admin("get --prefix /skydns/local/"))
+
+    def test_the_guard_leaves_no_drain_that_the_members_have_not_confirmed(self):
+        link = self.enterContext(Relay(self.member))
+        self.admin('put /skydns/local/cluster/web/other {"host":"10.1.2.3","port":80}')
+        host = self.reader(self.config(services=unchecked("web", instance="a")), endpoint=link.endpoint)
+        wait_for(lambda: self.addresses() == 2, "both records")
+        link.cut()
+        self.assertNotEqual(self.service(host, "drain", "web", "--min-healthy=1", "--command-timeout=1s")[0], 0)
+        self.assertFalse(self.fetch(host.port, "/debug/services")[1]["items"][0]["drained"])
 
     def test_the_guard_lets_a_failing_instance_go(self):
         host = self.host([{"name": "web", "port": cluster.free_port(), "check": FAST}])

@@ -67,13 +67,11 @@ class S3Target final : public Target {
   }
 
   Result<Listing> list(const std::string& directory, const std::string& start_after) override {
-    if (directory.empty())
-      return list_prefix(config_.prefix, start_after, patience_.root_listing_ms);
     const std::string kind = directory.substr(directory.rfind('/') + 1);
     const uint64_t timeout_ms = listing_timeout_ms(kind);
     const uint64_t began_ms = transport_->monotonic_ms();
-    Result<Listing> entries =
-        list_prefix(config_.prefix + directory + "/", start_after, timeout_ms);
+    Result<Listing> entries = list_prefix(
+        config_.prefix + directory + (directory.empty() ? "" : "/"), start_after, timeout_ms);
     const uint64_t took_ms = transport_->monotonic_ms() - began_ms;
     const MutexLock lock(mutex_);
     // The next listing may start further back, so a quick one lowers the limit only a little.
@@ -92,9 +90,9 @@ class S3Target final : public Target {
 
  private:
   uint64_t listing_timeout_ms(const std::string& kind) {
-    if (!patience_.gradual) return patience_.listing_ms;
+    const uint64_t most_ms = kind.empty() ? patience_.root_listing_ms : patience_.listing_ms;
     const MutexLock lock(mutex_);
-    return std::clamp(listing_ms_[kind], patience_.root_listing_ms, patience_.listing_ms);
+    return std::min(std::max(listing_ms_[kind], patience_.first_listing_ms), most_ms);
   }
 
   // Names are relative to the last "/" of the prefix.
@@ -138,7 +136,7 @@ class S3Target final : public Target {
 
   // If s3:ListBucket is granted only for a prefix, a server may answer 403 for a missing key.
   Status explain_denied_get(const std::string& key, const Status& denied) {
-    const Result<Listing> entries = list_prefix(key, "", patience_.root_listing_ms);
+    const Result<Listing> entries = list_prefix(key, "", listing_timeout_ms(""));
     if (entries.status().code() == StatusCode::kPermissionDenied) {
       return {denied.code(), denied.message() + " (grant s3:GetObject and s3:ListBucket)"};
     }

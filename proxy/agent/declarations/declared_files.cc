@@ -139,6 +139,10 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
   std::vector<std::string> paths = scan();
   for (const std::string& name : last_valid_.names()) {
     const std::string path = (std::filesystem::path(sources_.directory) / name).string();
+    const DeclaredFile former = last_valid(path);
+    for (const DeclaredFile::Entry& entry : former.entries) {
+      if (entry.service.keep_s != 0) removed_.push_back(entry.service);
+    }
     if (!directory_error_.empty()) paths.push_back(path);
     if (std::ranges::count(paths, path) == 0) last_valid_.remove(name);
   }
@@ -146,6 +150,8 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
     File& file = files_[path];
     file.seen = file_state(path);
     read(path, file);
+    for (const DeclaredFile::Entry& entry : file.content.entries)
+      std::erase(removed_, entry.service);
   }
   report();
   if (sources_.any()) timer_.arm(kLookMs);
@@ -254,18 +260,23 @@ void DeclaredFiles::read(const std::string& path, File& file) {
   }
 }
 
-void DeclaredFiles::add_last_valid(const std::string& path, DeclaredFile& content) const {
+DeclaredFile DeclaredFiles::last_valid(const std::string& path) const {
   const std::optional<env::WholeFile> copy = last_valid_.find(path);
-  if (!copy) return;
-  const Result<DeclaredFile> saved =
+  if (!copy) return {};
+  Result<DeclaredFile> saved =
       parse_declarations(path, *copy, sources_.host_name, /*has_options=*/false, sources_.dry_run);
-  if (!saved.ok()) return;
+  return saved.ok() ? *std::move(saved) : DeclaredFile();
+}
+
+void DeclaredFiles::add_last_valid(const std::string& path, DeclaredFile& content) const {
+  const DeclaredFile saved = last_valid(path);
+  if (saved.entries.empty() && saved.templates.empty()) return;
   Union valid;
   valid.add(content);
-  for (const DeclaredFile::Entry& entry : saved->entries) {
+  for (const DeclaredFile::Entry& entry : saved.entries) {
     if (!valid.declared.places.contains(entry.service.id())) content.entries.push_back(entry);
   }
-  for (const DeclaredFile::Template& entry : saved->templates) {
+  for (const DeclaredFile::Template& entry : saved.templates) {
     if (!valid.declared.places.contains(entry.file.destination)) content.templates.push_back(entry);
   }
   LOG_WARN(logger_, "keeping the declarations that a services file had when it was last valid",
@@ -287,6 +298,7 @@ void DeclaredFiles::report() {
     all.declared.rejected.push_back(mistake);
     LOG_ERROR(logger_, "ignoring an invalid service entry", {"error", mistake});
   }
+  all.declared.removed = removed_;
   if (all.declared == reported_) return;
   reported_ = all.declared;
   on_change_(std::move(all.declared));

@@ -9,6 +9,11 @@
 #include "etcd/services/live_record.h"
 
 namespace gatehouse::agent {
+namespace {
+
+bool is_directory(const std::string& key) { return key.ends_with('/'); }
+
+}  // namespace
 
 KeepMarkers::KeepMarkers(env::Executor& executor, rpc::CallTarget& members,
                          const etcd::ServiceKeys& keys, int64_t ttl_s, log::Logger logger,
@@ -24,7 +29,8 @@ LeasedRecords& KeepMarkers::lease_for(uint32_t keep_s) {
   // Frequent renewals keep what is left of the lease close to its TTL.
   const LeasedRecords::Options options{
       .ttl_s = keep_s + ttl_s_, .linger_s = 0, .optional = true, .renewals_per_ttl = 10};
-  return leases_.try_emplace(keep_s, executor_, members_, options, count_, logger_).first->second;
+  return leases_.try_emplace(keep_s, executor_, members_, options, metrics::Gauge(), logger_)
+      .first->second;
 }
 
 void KeepMarkers::set(const std::string& key, const std::string& value, uint32_t keep_s) {
@@ -41,7 +47,7 @@ void KeepMarkers::erase_inherited(const std::string& key, const std::string& val
 }
 
 void KeepMarkers::read(const std::string& key, std::string origin) {
-  unread_.try_emplace(key, std::move(origin));
+  unread_[key].insert(std::move(origin));
   if (!caller_.busy() && !timer_.armed()) timer_.arm(0);
 }
 
@@ -55,34 +61,57 @@ void KeepMarkers::read_next() {
   etcdserverpb::TxnRequest request;
   std::vector<std::string> asked;
   for (auto next = unread_.begin(); next != unread_.end() && std::ssize(asked) < batch_; ++next) {
-    client::then_get(request, keys_.marker_key(asked.emplace_back(next->first)));
+    const std::string& key = asked.emplace_back(next->first);
+    if (is_directory(key)) {
+      *request.add_success()->mutable_request_range() =
+          client::prefix_request(keys_.status_of(key));
+    } else {
+      client::then_get(request, keys_.marker_key(key));
+    }
   }
   if (asked.empty()) return;
   caller_.call(client::kTxn, request, [this, asked](const Status& status, const auto& markers) {
     const bool denied = status.code() == StatusCode::kPermissionDenied;
     // A role may cover only some services, which matters only if one of them has a marker.
-    const bool split = asked.size() > 1 &&
-                       (etcd::errors::kTooManyOps.matches(status) || (denied && !leases_.empty()));
+    const bool keeps = !leases_.empty() || std::ranges::any_of(asked, is_directory);
+    const bool split =
+        asked.size() > 1 && (etcd::errors::kTooManyOps.matches(status) || (denied && keeps));
     if (split) batch_ = static_cast<int>(asked.size() / 2);
     timer_.arm(status.ok() || denied || split ? 0 : LeasedRecords::kRetryMs);
     if (split || (!status.ok() && !denied)) return;
     for (int i = 0; i < std::ssize(asked); ++i) {
-      const std::string origin = unread_.extract(asked[i]).mapped();
-      const bool found =
-          i < markers.responses_size() && markers.responses(i).response_range().kvs_size() > 0;
-      on_read_(asked[i], origin, found ? markers.responses(i).response_range().kvs(0).value() : "");
+      on_answer(asked[i], i < markers.responses_size() ? markers.responses(i).response_range()
+                                                       : etcdserverpb::RangeResponse());
     }
   });
+}
+
+void KeepMarkers::on_answer(const std::string& key, const etcdserverpb::RangeResponse& found) {
+  const std::set<std::string> origins = std::move(unread_.extract(key).mapped());
+  if (!is_directory(key)) {
+    for (const std::string& origin : origins) {
+      on_read_(key, origin, found.kvs().empty() ? "" : found.kvs(0).value());
+    }
+    return;
+  }
+  for (const mvccpb::KeyValue& marker : found.kvs()) {
+    const std::string record = keys_.record_of_marker(marker.key());
+    // Deeper keys belong to other services.
+    if (record.empty() || record.find('/', key.size()) != std::string::npos) continue;
+    const auto instance = etcd::parse_live_record(marker.value());
+    if (instance && origins.contains(instance->address))
+      on_read_(record, instance->address, marker.value());
+  }
+}
+
+bool KeepMarkers::clearing() const {
+  return std::ranges::any_of(unread_, [](const auto& each) { return is_directory(each.first); }) ||
+         std::ranges::any_of(leases_, [](const auto& each) { return each.second.has_inherited(); });
 }
 
 bool KeepMarkers::written(const std::string& key) const {
   return std::ranges::any_of(
       leases_, [&](const auto& each) { return each.second.written(keys_.marker_key(key)); });
-}
-
-bool KeepMarkers::inherited(const std::string& key) const {
-  return std::ranges::any_of(
-      leases_, [&](const auto& each) { return each.second.inherited(keys_.marker_key(key)); });
 }
 
 std::string KeepMarkers::problem(const std::string& key) const {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "etcd/services/records.h"
@@ -34,11 +35,17 @@ class KeepMarkers {
   void erase(const std::string& key) { set(key, "", 0); }
   void erase_inherited(const std::string& key, const std::string& value);
   bool written(const std::string& key) const;
-  bool inherited(const std::string& key) const;
   std::string problem(const std::string& key) const;
 
   // Reads the marker, until a member answers. `origin` is only passed on to `on_read`.
   void read(const std::string& key, std::string origin);
+  // Reads all markers of a service, and passes on those that lead to `address`, with that as their
+  // origin. They may have any instance name. `directory` ends in a slash.
+  void search(const std::string& directory, std::string address) {
+    read(directory, std::move(address));
+  }
+  // Whether a search, or the deletion of an inherited marker, is unfinished.
+  bool clearing() const;
   void stop_reading();
 
   LeasedRecords& lease_for(uint32_t keep_s);
@@ -46,17 +53,16 @@ class KeepMarkers {
 
  private:
   void read_next();
+  void on_answer(const std::string& key, const etcdserverpb::RangeResponse& found);
 
   env::Executor& executor_;
   rpc::CallTarget& members_;
   const etcd::ServiceKeys& keys_;
   const int64_t ttl_s_;
   const log::Logger logger_;
-  metrics::Registry unexported_;
-  const metrics::Gauge count_ = unexported_.gauge("markers", "");
   std::map<uint32_t, LeasedRecords> leases_;  // by keep_s
   const OnRead on_read_;
-  std::map<std::string, std::string> unread_;  // the origins, by key
+  std::map<std::string, std::set<std::string>> unread_;  // the origins, by key or directory
   int batch_ = kMaxOperations;
   client::SerialCaller caller_{executor_, members_, /*timeout_ms=*/5000};
   env::Timer timer_{executor_, [this] { read_next(); }};

@@ -120,6 +120,11 @@ void LeasedRecords::step() {
     if (!options_.optional || !records_.wanted.empty() || !records_.known.empty()) return renew();
     forget_lease();  // a healthy host has no status records, and lets their lease expire
   }
+  if (renewed_late_) {
+    audit_at_ms_ = 0;
+    audited_key_.reset();
+    if (audit()) return;
+  }
   if (now >= adopted_until_ms_) {
     adopted_until_ms_ = UINT64_MAX;
     for (auto& [key, known] : records_.known) known.adopted = false;
@@ -163,11 +168,17 @@ void LeasedRecords::renew() {
     if (!status.ok()) return on_failure("the lease was not kept alive", status);
     if (granted_ttl_s_ == 0) granted_ttl_s_ = renewed.ttl();
     if (renewed.ttl() <= 0 || renewed.ttl() > granted_ttl_s_) return on_lease_lost();
+    renewed_late_ = may_have_expired();
     renew_at_ms_ = executor_.now_ms() +
                    static_cast<uint64_t>(renewed.ttl()) * 1000 / options_.renewals_per_ttl;
     step();
   };
   caller_.call(client::kLeaseKeepAlive, client::keep_alive_request(records_.lease), done);
+}
+
+bool LeasedRecords::may_have_expired() const {
+  const uint64_t rest_ms = ttl_ms() - ttl_ms() / options_.renewals_per_ttl;
+  return renewed_late_ || (renew_at_ms_ != 0 && executor_.now_ms() >= renew_at_ms_ + rest_ms);
 }
 
 void LeasedRecords::send(Write write) {
@@ -375,6 +386,7 @@ bool LeasedRecords::audit() {
   retry_denied();
   audit_at_ms_ = executor_.now_ms() + 2 * ttl_ms();
   const auto done = [this](const Status& status, const auto& lease) {
+    if (status.ok() || is_rejection(status)) renewed_late_ = false;
     if (!status.ok()) {
       for (auto& [key, known] : records_.known) known.denied = false;
       return on_failure("the keys of the lease were not listed", status);
@@ -454,6 +466,7 @@ void LeasedRecords::on_lease_lost() {
 void LeasedRecords::forget_lease() {
   records_.lease = 0;
   granted_ttl_s_ = 0;
+  renewed_late_ = false;
   records_.known.clear();
   audited_key_.reset();
   count();
@@ -506,6 +519,7 @@ void LeasedRecords::abandon() {
   for (auto& [key, known] : records_.known) known.adopted = true;  // by the successor
   adopted_until_ms_ = UINT64_MAX;
   records_.lease = 0;
+  renewed_late_ = false;
 }
 
 // The lease and its TTL, then each key and value, quoted. Other releases read this.
@@ -541,9 +555,11 @@ void LeasedRecords::withdraw(UniqueFunction<void()> done) {
   if (withdrawn_) return;
   withdrawn_ = std::move(done);
   caller_.cancel();
-  if (records_.lease == 0) return timer_.arm(0);
+  if (!options_.optional) records_.leftovers.clear();  // they expire soon, unlike markers
+  if (records_.lease == 0 && records_.leftovers.empty()) return timer_.arm(0);
   timer_.arm(kWithdrawMs);
-  if (options_.linger_s == 0 || records_.wanted.empty()) return send_last(last_writes(records_, 0));
+  if (records_.lease == 0 || options_.linger_s == 0 || records_.wanted.empty())
+    return send_last(last_writes(records_, 0));
   caller_.call(client::kLeaseGrant, client::grant_request(options_.linger_s),
                [this](const Status& status, const auto& granted) {
                  send_last(last_writes(records_, granted.id()), status);
@@ -553,7 +569,9 @@ void LeasedRecords::withdraw(UniqueFunction<void()> done) {
 void LeasedRecords::send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error) {
   if (error.ok()) timer_.arm(kWithdrawMs);
   if (writes.empty()) {
-    if (!error.ok()) return finish_withdrawal(error);
+    if (!error.ok() || records_.lease == 0) return finish_withdrawal(error);
+    if (may_have_expired())
+      return finish_withdrawal(unavailable("the lease was not renewed in time"));
     return caller_.call(client::kLeaseRevoke, client::revoke_request(records_.lease),
                         [this](const Status& status, const auto&) { finish_withdrawal(status); });
   }

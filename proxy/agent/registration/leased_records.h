@@ -7,7 +7,8 @@
 //
 // Failed calls are repeated every second. Members expire no lease while they have no leader, so
 // the keys stay meanwhile. An expired lease is replaced at once, and so is one whose ID another
-// client has taken since: it has another TTL, or none of our keys.
+// client has taken since: it has another TTL, or none of our keys. After a late renewal, nothing is
+// written or revoked until that is known.
 //
 // A process that stops leaves its keys on a short lease, so that a restart goes unnoticed.
 //
@@ -80,6 +81,7 @@ class LeasedRecords {
   // Whether the cluster has the key, or may have it, from this process or from an earlier one.
   bool written(const std::string& key) const { return records_.known.contains(key); }
   bool inherited(const std::string& key) const { return records_.leftovers.contains(key); }
+  bool has_inherited() const { return !records_.leftovers.empty(); }
   // Whether the members have acknowledged the last write of the key.
   bool confirmed(const std::string& key) const {
     return written(key) && records_.known.at(key).value;
@@ -147,6 +149,7 @@ class LeasedRecords {
   void check_presence_permission();
   // Whether a lease with these keys belongs to another client.
   bool is_foreign(const google::protobuf::RepeatedPtrField<std::string>& keys) const;
+  bool may_have_expired() const;
   void count();
   // Then revokes the lease, unless there was an `error`: the keys then stay until it expires.
   void send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error = {});
@@ -170,6 +173,7 @@ class LeasedRecords {
   int64_t previous_lease_ = 0;
   bool deletes_first_ = false;
   bool verifying_ = false;
+  bool renewed_late_ = false;  // and the lease's keys have not been listed since
   uint64_t adopted_until_ms_ = UINT64_MAX;
   uint64_t renew_at_ms_ = 0;
   uint64_t retry_at_ms_ = 0;

@@ -109,6 +109,7 @@ void LocalServices::update() {
     std::unique_ptr<Instance>& instance = instances_[key];
     if (!instance || instance->service() != service || instance->host() != host) {
       if (instance && instance->service().owner != service.owner) statuses_.erase(status_key(key));
+      if (!instance && service.keep_s != 0) search_markers(service, host);
       instance.reset();
       instance = std::make_unique<Instance>(context_, service, host, inherited_,
                                             [this, key = key] { publish(key); });
@@ -122,6 +123,11 @@ void LocalServices::update() {
     if (drained && !instance->drained()) erase_inherited(key);
     instance->set_drained(drained);
     publish(key);
+  }
+  if (!host_address_.empty()) {
+    for (const Declaration& service : std::exchange(removed_, {})) {
+      search_markers(service, service.address.empty() ? host_address_ : service.address);
+    }
   }
   if (!declared_.empty() && instances_.size() == declared_.size()) inherited_.clear();
   publish_host();
@@ -280,14 +286,22 @@ void LocalServices::read_markers(const std::string& key) {
   for (const std::string& record : possible_keys(key)) markers_.read(record, key);
 }
 
+// The previous process may have had another host or instance name.
+void LocalServices::search_markers(const Declaration& service, const std::string& host) {
+  const auto instance = etcd::parse_live_record(record_value(service, host));
+  if (!instance) return;
+  markers_.search(service_key(options_.prefix, options_.domain, service.name), instance->address);
+}
+
 void LocalServices::on_marker(const std::string& record, const std::string& origin,
                               const std::string& value) {
   const auto instance = instances_.find(origin);
   if (instance == instances_.end()) {
     const auto former = etcd::parse_live_record(value);
     const auto is_in_use = [&](const auto& each) { return each.second == record; };
+    // After an upgrade, an adopted marker may be seen before its instance has a name.
     if (!former || former->address != origin || instances_.contains(record) ||
-        std::ranges::any_of(moved_, is_in_use))
+        markers_.written(record) || std::ranges::any_of(moved_, is_in_use))
       return;
     return markers_.erase_inherited(record, value);
   }
@@ -426,6 +440,7 @@ const std::string& LocalServices::key_in_use(const std::string& key) const {
 }
 
 void LocalServices::withdraw(UniqueFunction<void()> done) {
+  while (!withdrawn_ && !strays_.empty()) erase_strays(std::string(strays_.begin()->first));
   withdrawn_ = true;
   lost_hosts_.reset();
   markers_.stop_reading();
@@ -521,11 +536,10 @@ void LocalServices::describe(debug::Part& part) const {
     const std::string problem = records_.problem(key_in_use(key));
     // A drain waits until the record is certainly gone, and a resume until it is certainly there.
     const std::string& record = key_in_use(key);
-    const auto may_be_marked = [this](const std::string& each) {
-      return markers_.written(each) || markers_.inherited(each);
-    };
+    const auto may_be_marked = [this](const std::string& each) { return markers_.written(each); };
     const bool registered = instance->drained()
                                 ? records_.written(record) || records_.inherited(record) ||
+                                      markers_.clearing() ||
                                       std::ranges::any_of(possible_keys(key), may_be_marked)
                                 : records_.confirmed(record);
     describe_name(part, instance->service());

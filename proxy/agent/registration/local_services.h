@@ -72,6 +72,11 @@ class LocalServices {
   // there.
   void set_host_address(const std::string& address);
 
+  // Deletes the markers of services that were removed while no process was running. It has no
+  // effect after the first declare().
+  void set_removed(const std::vector<Declaration>& services) {
+    if (!has_declarations_) removed_ = services;
+  }
   // For the host's record.
   void set_certificate_expiry(int64_t unix_s);
   void reconcile();
@@ -104,6 +109,7 @@ class LocalServices {
   // Every key that the instance may have had.
   std::set<std::string> possible_keys(const std::string& key) const;
   void read_markers(const std::string& key);
+  void search_markers(const Declaration& service, const std::string& host);
   // `origin` is the key of a declared instance, or the address of a former one.
   void on_marker(const std::string& record, const std::string& origin, const std::string& value);
   void mark(const std::string& key);
@@ -129,6 +135,7 @@ class LocalServices {
   std::map<std::string, Declaration> declared_;                 // by the record's key
   std::map<std::string, std::unique_ptr<Instance>> instances_;  // the same
   std::string host_address_;                                    // "": not known yet
+  std::vector<Declaration> removed_;                            // until the host's address is known
   Drains drained_;
   Verdicts inherited_;
   // Keys held by another host with the same name, and the keys used in their place.

@@ -106,6 +106,10 @@ std::vector<TxnRequest> last_writes(const Records& records, int64_t linger_lease
     client::then_put(move, key, current ? "" : value, linger_lease).set_ignore_value(current);
     if (presence) records.presence->add_write(move, key, linger_lease);
   }
+  for (const auto& [key, value] : records.leftovers) {
+    client::if_has_value(deletions.emplace_back(), key, value);
+    client::then_delete(deletions.back(), key);
+  }
   writes.insert(writes.end(), deletions.begin(), deletions.end());
   return writes;
 }

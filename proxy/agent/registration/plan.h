@@ -72,7 +72,8 @@ struct Write {
 std::optional<Write> next_write(const Records& records, bool deletes_first);
 
 // For a process that stops, before it revokes its lease. The transactions move its records to
-// `linger_lease` unless that is 0, and see to it that the host is not listed as lost.
+// `linger_lease` unless that is 0, delete leftovers, and see to it that the host is not listed as
+// lost.
 std::vector<etcdserverpb::TxnRequest> last_writes(const Records& records, int64_t linger_lease);
 
 }  // namespace gatehouse::agent

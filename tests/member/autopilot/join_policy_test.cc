@@ -144,6 +144,21 @@ TEST_F(JoinPolicyTest, IgnoresAClusterThatKnowsTheAddressByAnotherName) {
   EXPECT_EQ(next(), Step::kFound);
 }
 
+TEST_F(JoinPolicyTest, ARestoredClusterWithAnotherTokenStopsASoleFounderButIsNotJoined) {
+  run(b_, true);
+  b_.confirmed = true;
+  b_.learned_from = c_.learned_from = b_.cluster_id;
+  b_.members[0].name = state_.name = "m1";
+  b_.history.emplace().record.history.origin = etcd::History::Origin::kRestored;
+  state_.token = "staging";
+  state_.only_founds = true;
+  drop_strangers(state_);
+  EXPECT_NE(next(), Step::kFound);
+  state_.only_founds = false;
+  drop_strangers(state_);
+  EXPECT_EQ(next(), Step::kFound);
+}
+
 TEST_F(JoinPolicyTest, DoesNotChooseBetweenClusters) {
   run(b_, true);
   run(c_, true);

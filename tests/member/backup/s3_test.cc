@@ -162,7 +162,7 @@ TEST_F(S3TargetTest, StartsAfterTheGivenNameAndRepeatsABrokenPage) {
   EXPECT_THAT(target_->list("g", "").status().message(), HasSubstr("not an S3 listing"));
 }
 
-TEST_F(S3TargetTest, AMemberWaitsLongerAfterEachTimeoutExceptForTheGenerations) {
+TEST_F(S3TargetTest, AMemberWaitsLongerAfterEachTimeout) {
   server_->hangs = true;
   const auto wait_ms = [this](const std::string& directory) {
     const uint64_t before_ms = server_->elapsed_ms;
@@ -171,9 +171,11 @@ TEST_F(S3TargetTest, AMemberWaitsLongerAfterEachTimeoutExceptForTheGenerations) 
   };
   EXPECT_LT(wait_ms("g/log"), 15'000U);
   for (int i = 0; i < 5; ++i) wait_ms("g/log");
+  EXPECT_LT(wait_ms(""), 15'000U);
+  for (int i = 0; i < 2; ++i) wait_ms("");
   for (int i = 0; i < 2; ++i) {
     EXPECT_THAT(wait_ms("g/log"), testing::AllOf(testing::Ge(600'000U), testing::Lt(615'000U)));
-    EXPECT_LT(wait_ms(""), 15'000U);
+    EXPECT_THAT(wait_ms(""), testing::AllOf(testing::Ge(60'000U), testing::Lt(65'000U)));
   }
   EXPECT_LT(wait_ms("g/parts"), 15'000U);
 }

@@ -62,11 +62,14 @@ class KeepIfLost : public ::testing::Test {
     network_.close(address);
     if (open) network_.listen(address, sim_, [this, port](auto) { probes_ += port == 80 ? 1 : 0; });
   }
-  void start_host(const std::string& inherited = "") {
+  void start_process() {
     host_.emplace(sim_, host_link_, *dialer_, commands_,
                   LocalServices::Options{.prefix = "/skydns", .domain = "cluster.local"}, metrics_,
                   log::Logger());
     host_->set_host_address("10.0.0.1");
+  }
+  void start_host(const std::string& inherited = "") {
+    start_process();
     host_->take_over(inherited);
     declare();
   }
@@ -215,6 +218,38 @@ TEST_F(KeepIfLost, AFailedCheckAfterACrashHoldsWithAnotherDeclaration) {
     web_.keep_s = 0;
     start_host();
     sim_.advance(7000);
+  });
+}
+
+TEST_F(KeepIfLost, ARenamedInstanceLeavesNothingUnderItsFormerName) {
+  expect_late_reader_to_drop([this] {
+    web_.instance = "b";
+    start_host();
+  });
+}
+
+TEST_F(KeepIfLost, ARemovalDuringACrashHolds) {
+  expect_late_reader_to_drop([this] {
+    start_process();
+    host_->set_removed({web_});
+    host_->declare({}, {});
+  });
+}
+
+TEST_F(KeepIfLost, TheSearchLeavesAnInstanceAtAnotherPort) {
+  web_.instance = "b";
+  web_.port = 82;
+  start_host();
+  EXPECT_EQ(pass(2 * kTtlMs), 2 * kTtlMs);
+  EXPECT_FALSE(registered());
+}
+
+TEST_F(KeepIfLost, AStopBeforeTheFirstVerdictHolds) {
+  expect_late_reader_to_drop([this] {
+    set_port(81, false);
+    start_host();
+    sim_.advance(100);
+    host_->withdraw([] {});
   });
 }
 

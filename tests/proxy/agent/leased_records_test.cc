@@ -59,6 +59,27 @@ TEST_F(LeasedRecordsTest, LeaveALeaseWhoseIdAnotherClientHasTaken) {
   }
 }
 
+TEST_F(LeasedRecordsTest, AfterALateRenewalATakenLeaseIsNeitherUsedNorRevoked) {
+  for (const bool stops : {false, true}) {
+    testing::FakeCluster cluster(sim_);
+    // Its renewal is due only when the lease has expired, as if the process had been paused.
+    LeasedRecords records(sim_, cluster.target, {.linger_s = 0, .renewals_per_ttl = 1},
+                          metrics::Gauge(), log_.logger());
+    records.set("a", "1");
+    sim_.advance(14'000);
+    const int64_t taken = cluster.lease_of("a");
+    cluster.revoke(taken);
+    cluster.grant(taken, 15);
+    cluster.put("theirs", "2", taken);
+    sim_.advance(1500);
+    EXPECT_EQ(cluster.keys(), (Keys{{"a", "1"}, {"theirs", "2"}}));
+    stops ? records.withdraw([] {}) : records.set("b", "3");
+    sim_.advance(LeasedRecords::kWithdrawMs);
+    EXPECT_TRUE(cluster.keys().contains("theirs"));
+    EXPECT_TRUE(stops || cluster.lease_of("b") != taken);
+  }
+}
+
 TEST_F(LeasedRecordsTest, AskNothingWithoutKeys) {
   start();
   sim_.advance(60'000);
