@@ -196,6 +196,7 @@ class Released(ReleasedCase):
             nobody = f"127.0.0.1:{cluster.free_port()}"
             with cluster.Proxy([nobody], MEMBER_BINARY().with_name("gatehouse-proxy"), data,
                                ["--mirror=/app/", f"--mirror-dir={data / 'mirror'}"]) as proxy:
+                wait_for(lambda: "serving serializable reads from disk" in proxy.log(), "the copy to be read")
                 answer = pairs_of(self.tool(f"--endpoints={proxy.endpoint}", "get", "/app/", "--prefix", "--consistency=s", "-w",
                                               "json"))
             self.assertEqual(answer["kvs"], expected.pairs)

@@ -47,6 +47,12 @@ Result<DeclaredFile> read_file(const std::string& path, const Sources& sources) 
                            sources.dry_run);
 }
 
+// Headers may hold secrets, which must not be copied into the data directory.
+bool has_headers(const DeclaredFile::Entry& entry) {
+  return std::ranges::any_of(entry.service.checks,
+                             [](const CheckOptions& check) { return !check.headers.empty(); });
+}
+
 // Of all files together: their services, and what two of them have in common.
 class Union {
  public:
@@ -246,7 +252,9 @@ void DeclaredFiles::read(const std::string& path, File& file) {
               {"error", mistake});
   }
   if (!has_options && content.mistakes.empty()) {
-    if (const Status saved = last_valid_.save(path, *bytes); !saved.ok()) {
+    if (std::ranges::any_of(content.entries, has_headers)) {
+      last_valid_.remove(path);
+    } else if (const Status saved = last_valid_.save(path, *bytes); !saved.ok()) {
       LOG_INFO_LIMITED(logger_, "cannot save a copy of a services file in --data-dir",
                        {"error", saved.message()});
     }
