@@ -113,9 +113,9 @@ class KeptInstances {
     uint64_t since_ms = 0;
     uint64_t keep_ms = 0;
     uint64_t held_until_ms = 0;  // 0: it is not held
-    bool confirmed = false;  // its marker has been read
-    bool accepting = false;  // it has accepted a probe
-    int failures = 0;        // consecutive
+    bool confirmed = false;      // its marker has been read
+    bool accepting = false;      // it has accepted a probe
+    int failures = 0;            // consecutive
     uint64_t probe_at_ms = 0;
     std::shared_ptr<PortProbes::Probe> probe;
   };
