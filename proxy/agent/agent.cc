@@ -58,7 +58,7 @@ void Agent::declare(const Declared& declared) {
   metrics_.rejected.set(static_cast<double>(rejected_.size()));
   registers_ = !declared.services.empty() || !options_.services.group.empty();
   if (address_.empty() && !host_address_ &&
-      (registers_ || !declared.templates.empty() || !declared.removed.empty())) {
+      (registers_ || !declared.templates.empty() || options_.services.has_files)) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });

@@ -89,6 +89,22 @@ class KeepIfLost(TroubleCase):
         host.start()
         wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
 
+    def test_the_only_service_was_removed_from_the_configuration_file(self):
+        self.reader("--services-ttl=3s")  # it moves the record of a lost host
+        for lost in (False, True):
+            with self.subTest(lost=lost):
+                config = self.scratch() / "proxy.yaml"
+                config.write_text(f"services: [{{name: web, port: 80, check: none, keep-if-lost: 1h}}]\nservices-ttl: {3 if lost else 60}s")
+                host = self.proxy([self.member], f"--config-file={config}")
+                wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+                host.kill()
+                if lost:
+                    wait_for(lambda: self.admin("get --prefix /skydns-hosts/lost/"), "the loss to be recorded")
+                config.write_text("services: []")
+                host.start()
+                wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
+                host.stop()
+
 
 class OneHost(TroubleCase):
     def test_clones_with_declared_instance_names_all_serve(self):

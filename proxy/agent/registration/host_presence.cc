@@ -34,9 +34,9 @@ void HostPresence::on_written() {
   problem_.clear();
 }
 
-void HostPresence::on_replaced(const mvccpb::KeyValue& replaced) const {
-  if (!on_former_instance || !replaced.key().starts_with(keys_.hosts())) return;
-  const auto host = etcd::parse_host_record(replaced.key(), replaced.value());
+void HostPresence::on_replaced(const std::string& key, const std::string& value) const {
+  if (!on_former_instance || !key.starts_with(keys_.hosts())) return;
+  const auto host = etcd::parse_host_record(key, value);
   if (!host) return;
   for (const auto& [path, instance] : host->instances) on_former_instance(path, instance.address);
 }

@@ -44,8 +44,8 @@ class HostPresence {
   void on_written();
   // Is given each instance of a replaced record. May be null.
   std::function<void(const std::string& path, const std::string& address)> on_former_instance;
-  // `replaced` is any pair that one of the host's writes has replaced.
-  void on_replaced(const mvccpb::KeyValue& replaced) const;
+  // Takes any pair that one of the host's writes has replaced, or that its former process has left.
+  void on_replaced(const std::string& key, const std::string& value) const;
   void suspend(const Status& why, uint64_t now_ms);
   // Ends a suspension that has lasted long enough; each is twice as long as the previous one.
   void retry(uint64_t now_ms) { suspended_ = suspended_ && now_ms < retry_at_ms_; }

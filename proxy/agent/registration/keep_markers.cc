@@ -66,12 +66,13 @@ void KeepMarkers::read_next() {
       *request.add_success()->mutable_request_range() =
           client::prefix_request(keys_.status_of(key));
     } else {
-      client::then_get(request, keys_.marker_key(key));
+      client::then_get(request, key.starts_with(keys_.hosts()) ? key : keys_.marker_key(key));
     }
   }
   if (asked.empty()) return;
   caller_.call(client::kTxn, request, [this, asked](const Status& status, const auto& markers) {
-    const bool denied = status.code() == StatusCode::kPermissionDenied;
+    const bool denied =
+        status.code() == StatusCode::kPermissionDenied || etcd::errors::kUserEmpty.matches(status);
     // A role may cover only some services, which matters only if one of them has a marker.
     const bool keeps = !leases_.empty() || std::ranges::any_of(asked, is_directory);
     const bool split =

@@ -44,6 +44,8 @@ class KeepMarkers {
   void search(const std::string& directory, std::string address) {
     read(directory, std::move(address));
   }
+  // Reads a host's record, and passes it on without an origin.
+  void read_host(const std::string& key) { read(key, ""); }
   // Whether a search, or the deletion of an inherited marker, is unfinished.
   bool clearing() const;
   void stop_reading();

@@ -73,18 +73,20 @@ void LocalServices::retry_presence() {
 
 void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
   drained_ = std::move(drained);
-  has_declarations_ = true;
+  const bool first = !std::exchange(has_declarations_, true);
   declared_.clear();
   for (Declaration& service : services) {
     std::string key = record_key(options_.prefix, options_.domain, service);
     declared_.emplace(std::move(key), std::move(service));
   }
+  if (first) read_former_host();
   update();
 }
 
 void LocalServices::set_host_address(const std::string& address) {
   if (address == host_address_) return;
   host_address_ = address;
+  if (has_declarations_) read_former_host();
   update();
 }
 
@@ -192,6 +194,13 @@ std::set<std::string> LocalServices::failing_services() const {
   return names;
 }
 
+// Cloned hosts can have the same name, and must not overwrite each other's records.
+std::string LocalServices::host_id() const {
+  return id_prefix(options_.group) + host_label(options_.host_name) + '@' +
+         std::to_string(
+             codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' + options_.installation));
+}
+
 etcd::HostRecord LocalServices::host_record() const {
   etcd::HostRecord host{.host_name = options_.host_name,
                         .retention_s = options_.retention_s,
@@ -224,10 +233,7 @@ void LocalServices::publish_host() {
   if (now < host_due_ms_) return host_timer_.arm(host_due_ms_ - now);
   std::string key;
   if (!instances_.empty() || (has_declarations_ && !options_.group.empty())) {
-    // Cloned hosts can have the same name, and must not overwrite each other's records.
-    key = keys_.alive() + id_prefix(options_.group) + host_label(options_.host_name) + '@' +
-          std::to_string(codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' +
-                                       options_.installation));
+    key = keys_.alive() + host_id();
     records_.set(key, presence_->set(host_record()));
     host_due_ms_ = now + presence_->bytes() / kHostBytesPerMs;
     observe_hosts();
@@ -286,6 +292,16 @@ void LocalServices::read_markers(const std::string& key) {
   for (const std::string& record : possible_keys(key)) markers_.read(record, key);
 }
 
+// Other hosts learn of their former services when they replace their record. This one writes none.
+void LocalServices::read_former_host() {
+  if (withdrawn_ || !options_.has_files || options_.retention_s == 0 || host_address_.empty() ||
+      !declared_.empty() || !options_.group.empty()) {
+    return;
+  }
+  markers_.read_host(keys_.known() + host_id());
+  markers_.read_host(keys_.lost() + host_id());
+}
+
 // The previous process may have had another host or instance name.
 void LocalServices::search_markers(const Declaration& service, const std::string& host) {
   const auto instance = etcd::parse_live_record(record_value(service, host));
@@ -295,6 +311,7 @@ void LocalServices::search_markers(const Declaration& service, const std::string
 
 void LocalServices::on_marker(const std::string& record, const std::string& origin,
                               const std::string& value) {
+  if (origin.empty()) return presence_->on_replaced(record, value);
   const auto instance = instances_.find(origin);
   if (instance == instances_.end()) {
     const auto former = etcd::parse_live_record(value);

@@ -55,6 +55,7 @@ class LocalServices {
     std::string installation;     // distinguishes the proxies of one host, and survives restarts
     bool always_observe = false;  // look for lost hosts even while no service is declared
     bool tracks_lost_hosts = true;
+    bool has_files = false;  // that may have declared services to an earlier process
     std::string group;
     std::optional<net::Address> metrics_address;  // as it is bound
   };
@@ -100,6 +101,7 @@ class LocalServices {
   void update();
   void publish(const std::string& key);
   void publish_host();
+  std::string host_id() const;
   etcd::HostRecord host_record() const;
   std::set<std::string> failing_services() const;
   void observe_hosts();
@@ -109,8 +111,10 @@ class LocalServices {
   // Every key that the instance may have had.
   std::set<std::string> possible_keys(const std::string& key) const;
   void read_markers(const std::string& key);
+  void read_former_host();
   void search_markers(const Declaration& service, const std::string& host);
-  // `origin` is the key of a declared instance, or the address of a former one.
+  // `origin` is the key of a declared instance, the address of a former one, or empty for this
+  // host's former record.
   void on_marker(const std::string& record, const std::string& origin, const std::string& value);
   void mark(const std::string& key);
   void erase_strays(const std::string& key);
