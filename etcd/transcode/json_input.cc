@@ -133,7 +133,7 @@ class Reader {
     std::string_view text = quoted.text(scratch_);
     std::string bytes;
     if (field.type() == FieldDescriptor::TYPE_BYTES) {
-      if (!decode_base64_text(text, bytes)) return fail(field, "is no base64");
+      if (!decode_base64_text(text, bytes)) return fail(field, "is not valid base64");
       text = bytes;
     }
     codec::append_bytes_field(out_, number_of(field), text);
@@ -142,12 +142,12 @@ class Reader {
 
   // Bytes that are what the string says, or base64 in an object of its own.
   bool read_plain(const FieldDescriptor& field) {
-    constexpr std::string_view kForms = "is a string, or {\"base64\":\"…\"}";
+    constexpr std::string_view kForms = "must be a string, or {\"base64\":\"…\"}";
     JsonString quoted;
     if (cursor_.peek() == '"') {
       if (!cursor_.read_string(quoted)) return false;
       const std::string_view text = quoted.text(scratch_);
-      if (!is_utf8(text)) return fail(field, "is no UTF-8");
+      if (!is_utf8(text)) return fail(field, "is not valid UTF-8");
       codec::append_bytes_field(out_, number_of(field), text);
       return true;
     }
@@ -166,7 +166,7 @@ class Reader {
     const EnumValueDescriptor* value =
         field.enum_type()->FindValueByName(std::string(name.text(scratch_)));
     // etcd 3.7 drops the field: of a misspelt {"result":"not_equal"} the opposite was left.
-    if (value == nullptr) return fail(field, "is none of " + names_of(*field.enum_type()));
+    if (value == nullptr) return fail(field, "is not one of " + names_of(*field.enum_type()));
     append_integer(field, static_cast<uint64_t>(int64_t{value->number()}));
     return true;
   }
@@ -189,10 +189,10 @@ class Reader {
     } else if (next == '-' || (next >= '0' && next <= '9')) {
       if (!cursor_.read_number(number)) return false;
     } else {
-      return fail(field, "is a number");
+      return fail(field, "must be a number");
     }
     const IntegerText integer = parse_integer(number);
-    if (integer.kind == IntegerText::Kind::kNoInteger) return fail(field, "is no integer");
+    if (integer.kind == IntegerText::Kind::kNoInteger) return fail(field, "is not an integer");
     if (integer.kind == IntegerText::Kind::kTooLarge || !in_range(integer, field.cpp_type())) {
       return fail(field, "is out of range");
     }

@@ -122,7 +122,7 @@ Result<net::Address> tcp_address(const char* flag, const std::string& text) {
   Result<net::Address> address = net::parse_address(text);
   if (!address.ok()) return address.status().with_context(std::string("--") + flag);
   if (address->kind != net::Address::Kind::kTcp) {
-    return invalid_argument("--" + std::string(flag) + " " + text + " is no host:port");
+    return invalid_argument("--" + std::string(flag) + " " + text + " is not host:port");
   }
   return address;
 }

@@ -370,7 +370,7 @@ OptionList names() {
 Status services_domain(const Value& value) {
   const std::string& domain = std::get<std::string>(value);
   if (domain.empty() || dns::Name::parse(domain)) return Status();
-  return invalid_argument("is no domain name");
+  return invalid_argument("is not a domain name");
 }
 
 OptionList services() {

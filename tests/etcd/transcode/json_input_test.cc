@@ -192,7 +192,7 @@ TEST(JsonInput, UnknownEnumNamesAreRefused) {
       append_proto(*TxnRequest::descriptor(),
                    R"({"success":[{"request_txn":{"compare":[{"result":"not_equal"}]}}]})", out);
   EXPECT_EQ(refused.message(),
-            "JSON: field result is none of EQUAL, GREATER, LESS, NOT_EQUAL at offset 60");
+            "JSON: field result is not one of EQUAL, GREATER, LESS, NOT_EQUAL at offset 60");
 }
 
 TEST(JsonInput, NullIsAbsent) {

@@ -56,14 +56,15 @@ TEST(TextBytes, WhatIsNoTextComesInAnObject) {
 }
 
 TEST(TextBytes, TheRestIsRefusedByName) {
-  const auto forms = HasSubstr(R"(field value is a string, or {"base64":"…"} at offset)");
+  const auto forms = HasSubstr(R"(field value must be a string, or {"base64":"…"} at offset)");
   for (const char* value : {"5", "{}", "[]", "true", R"({"base64":5})", R"({"text":"a"})",
                             R"({"base64":"YQ==","text":"a"})"}) {
     EXPECT_THAT(read_text<PutRequest>(std::string(R"({"value":)") + value + "}"), forms);
   }
   EXPECT_THAT(read_text<PutRequest>(R"({"value":{"base64":"?"}})"),
-              HasSubstr("field value is no base64"));
-  EXPECT_THAT(read_text<PutRequest>("{\"value\":\"\xff\"}"), HasSubstr("field value is no UTF-8"));
+              HasSubstr("field value is not valid base64"));
+  EXPECT_THAT(read_text<PutRequest>("{\"value\":\"\xff\"}"),
+              HasSubstr("field value is not valid UTF-8"));
   EXPECT_THAT(read_text<PutRequest>(R"({"value":{"base64":"YQ==")"), HasSubstr("unexpected end"));
   // Without the wish an object is what it was: wrong.
   EXPECT_THAT(read<PutRequest>(R"({"value":{"base64":"YQ=="}})"),

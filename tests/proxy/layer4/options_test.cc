@@ -57,7 +57,7 @@ TEST(GatewayOptions, MistakesAreToldAndEndWithOne) {
               StartsWith("Error: invalid argument \"x\" for \"--retry-delay\" flag: time: invalid "
                          "duration \"x\""));
   EXPECT_THAT(failure({"start", "--endpoints="}), HasSubstr("no endpoints found"));
-  EXPECT_THAT(failure({"start", "--endpoints=unix:///run/x"}), HasSubstr("is no host:port"));
+  EXPECT_THAT(failure({"start", "--endpoints=unix:///run/x"}), HasSubstr("is not host:port"));
   EXPECT_THAT(failure({"start", "--endpoints=a"}), HasSubstr("missing port"));
   EXPECT_THAT(failure({"start", "--metrics-addr=https://a:1"}), HasSubstr("has no certificate"));
 }
@@ -84,7 +84,7 @@ TEST(GatewayOptions, ACheckListsAllMistakes) {
   const config::Exit exit =
       ending({"--endpoints=a", "start", "--listen-addr=unix:/x", "--check-config"});
   EXPECT_EQ(exit.code, 1);
-  EXPECT_THAT(exit.text, HasSubstr("--listen-addr unix:/x is no host:port\n"));
+  EXPECT_THAT(exit.text, HasSubstr("--listen-addr unix:/x is not host:port\n"));
   EXPECT_THAT(exit.text, HasSubstr("missing port\n"));
   EXPECT_EQ(ending({"start", "--check-config"}).code, 0);
 }
