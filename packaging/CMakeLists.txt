@@ -13,7 +13,7 @@ add_custom_target(programs DEPENDS ${programs})
 set(PACKAGE_DIR ${CMAKE_CURRENT_BINARY_DIR})
 file(READ hardening.conf HARDENING)
 file(READ debian/functions.sh FUNCTIONS)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS hardening.conf debian/functions.sh)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS hardening.conf debian/functions.sh client-protos)
 
 # Two units of one text: the member of this host, and one of several on one host.
 set(DESCRIPTION_SUFFIX "")
@@ -40,6 +40,9 @@ endforeach()
 install(FILES gatehouse-proxy.socket DESTINATION lib/systemd/system COMPONENT proxy)
 install(FILES gatehouse-backup-verify.timer DESTINATION lib/systemd/system COMPONENT member)
 install(PROGRAMS gatehouse-setup DESTINATION bin COMPONENT tools)
+file(STRINGS client-protos protos)
+list(TRANSFORM protos PREPEND ${CMAKE_SOURCE_DIR}/)
+install(FILES ${protos} DESTINATION share/gatehouse/proto COMPONENT tools)
 install(DIRECTORY setup DESTINATION share/gatehouse COMPONENT tools)
 foreach(component member proxy)
   # The package's postinst copies it to /etc/default.

@@ -19,6 +19,13 @@ foreach(use service-discovery publish-subscribe load-balancing coordination lock
   set_tests_properties(examples/${use} PROPERTIES TIMEOUT 240 LABELS examples SKIP_RETURN_CODE 77)
 endforeach()
 
+add_test(NAME examples/cpp COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/cpp_test.py --build ${CMAKE_BINARY_DIR}
+         --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
+set_tests_properties(examples/cpp PROPERTIES TIMEOUT 600 LABELS examples SKIP_RETURN_CODE 77)
+# Never built: it puts the source into the compilation database, where the linters find it.
+add_library(example_discovery OBJECT EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/examples/service-discovery/cpp/discovery.cc)
+target_link_libraries(example_discovery PRIVATE proto_etcd_grpc gatehouse_warnings)
+
 add_test(NAME examples/takeover COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/takeover/takeover.py
          --member $<TARGET_FILE:gatehouse-member>)
 set_tests_properties(examples/takeover PROPERTIES TIMEOUT 240 LABELS examples SKIP_RETURN_CODE 77)

@@ -37,6 +37,7 @@ class Archive(containers.Case):
         self.assertLess(self.archive.stat().st_size, 20_000_000)
         self.assertIn(f"{self.archive.name}: OK", run("sha256sum", "-c", "SHA256SUMS", cwd=self.archive.parent))
         self.assertIn("etcdutl: OK", run("sha256sum", "-c", "SHA256SUMS", cwd=self.top))
+        run("protoc", "--descriptor_set_out=/dev/null", "proto/v3lock.proto", "proto/v3election.proto", cwd=self.top)
         packages = dict(line.split() for line in (self.top / "licenses/VERSIONS").read_text().splitlines())
         self.assertEqual(set(packages), {file.stem for file in (self.top / "licenses").glob("*.txt")})
         self.assertLessEqual({"libc6-dev", "libssl-dev", "libgmp-dev", "rapidjson-dev"}, set(packages))
