@@ -15,7 +15,7 @@ import urllib.request
 
 from tests.lib import cluster, etcd_rest
 from tests.lib.etcd_rest import b64
-from tests.packages import chroot
+from tests.packages import chroot, existing_etcd
 from tests.packages.chroot import Unit, run
 
 COMPONENTS = ("member", "proxy", "tools")
@@ -44,6 +44,7 @@ def main():
 
 def test(build, work):
     step = Steps()
+    etcd = cluster.server_binary(cluster.ETCD_37)  # it may have to be fetched
     first = pack(build, work / "first")
     second = [next_version(package, work / "second") for package in first]
     step("packed")
@@ -84,6 +85,8 @@ def test(build, work):
 
         check_setup(debian, services)
         step("three members and a proxy by gatehouse-setup")
+        existing_etcd.check(debian, services, etcd, second)
+        step("a proxy in front of an existing etcd")
     finally:
         services.kill()
 

@@ -104,7 +104,7 @@ STAGES = {
                        (r"packages/current_libraries",)),
     "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
-                      packages=("chroot", "image")),
+                      packages=("chroot", "image"), needs=(ETCD_37,)),
     "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*|examples/zero-downtime",),
                    packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B)),
 }
@@ -123,7 +123,7 @@ PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|compatibility/(differences|recording)|conformance/transcript|"
                     r"bench/(paired|side_by_side)|packages/(quickstart-.*|current_libraries)")
 WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
-WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|compatibility/end_to_end"
+WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|examples/cpp|compatibility/end_to_end"
 
 
 def stage_of(test: Test, preset: str) -> str | None:
@@ -167,7 +167,7 @@ def targets_of(test: Test, outputs: dict[str, str]) -> set[str]:
         targets.add("programs")
     if test.name.endswith("-mbedtls") or re.fullmatch(WITH_BOTH_TLS_ENGINES, test.name):
         targets |= {f"gatehouse-{server}-{engine}" for server in ("member", "proxy") for engine in ("mbedtls", "openssl")}
-    if test.suite in ("packages", "guest"):
+    if test.suite in ("packages", "guest") or test.name == "examples/cpp":
         targets.add("gatehouse-manuals")
     if any(path.startswith("bin/static/") for path in targets):
         targets.add("static-programs")
