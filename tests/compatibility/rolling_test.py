@@ -13,11 +13,12 @@ import random
 import re
 import signal
 import subprocess
+import tempfile
 import time
 
 from tests.compatibility import support
 from tests.compatibility.deployment import Deployment, deployed, run, scrape
-from tests.lib import cluster, seeds
+from tests.lib import cluster, dns_message, seeds
 
 SNAPSHOT_COUNT = 100
 SERVICE_TTL_S = 5
@@ -45,6 +46,25 @@ class UpgradedProxy(cluster.Proxy):
                 if str(self.link.parent) in pathlib.Path(f"/proc/{pid}/cmdline").read_text():
                     os.kill(pid, signal.SIGKILL)
         super().__exit__(*error)
+
+
+class GroupHost(cluster.Proxy):
+    """An application host of the group "apps", with one instance of the service "app"."""
+
+    def __init__(self, servers: Deployment, programs: support.Programs, number: int) -> None:
+        directory = pathlib.Path(tempfile.mkdtemp(dir=servers.directory))
+        config = directory / "services.yaml"
+        config.write_text(json.dumps({"services": [{"name": "app", "instance": f"i{number}", "port": 80, "check": "none"}]}))
+        self.dns_port = cluster.free_port()
+        super().__init__(servers.endpoints, programs.proxy, directory, [
+            f"--config-file={config}", f"--data-dir={directory / 'data'}", "--services-group=apps", f"--services-ttl={SERVICE_TTL_S}s",
+            f"--services-address=127.0.0.{number + 2}", f"--dns-addr=127.0.0.1:{self.dns_port}", "--dns-zones=cluster.local"])
+
+    def addresses(self) -> int:
+        return dns_message.ask(self.dns_port, dns_message.question("app.cluster.local"))[7]
+
+    def states(self) -> list[str]:
+        return sorted(each["state"] for each in json.loads(scrape(self.port, "/cluster/services?service=app&state=all"))["instances"])
 
 
 def metric(member: cluster.Member, name: str) -> float:
@@ -111,6 +131,28 @@ def check_service_handover(servers: Deployment, releases: tuple[support.Programs
             assert records() == registered
 
 
+def check_mixed_group(servers: Deployment, previous: support.Programs, current: support.Programs) -> None:
+    """Each release's host resolves the other's instance, and sees its drain, its loss and its return."""
+    with contextlib.ExitStack() as stack:
+        hosts = [stack.enter_context(GroupHost(servers, programs, number)) for number, programs in enumerate((previous, current))]
+
+        def expect(reader: GroupHost, *states: str) -> None:
+            cluster.wait_for(lambda: reader.states() == list(states) and reader.addresses() == states.count("healthy"),
+                             f"{reader.name} to see {states}")
+
+        for host, reader in (hosts, reversed(hosts)):
+            expect(reader, "healthy", "healthy")
+            for tool in (previous.ctl, current.ctl):
+                run(tool, "service", "drain", "app", f"--proxy={host.endpoint}")
+                expect(reader, "drained", "healthy")
+                run(tool, "service", "resume", "app", "--wait", f"--proxy={host.endpoint}")
+                expect(reader, "healthy", "healthy")
+            host.kill()
+            expect(reader, "healthy", "lost")
+            host.start()
+            expect(host, "healthy", "healthy")
+
+
 def check_backup(servers: Deployment, releases: tuple[support.Programs, ...]) -> None:
     last = max(map(revision, servers.members))
     cluster.wait_for(lambda: metric(servers.members[0], "gatehouse_backup_revision") >= last, "the backup to catch up")
@@ -142,6 +184,9 @@ def main() -> None:
         assert servers.ctl("alarm", "list") == ""
         check_backup(servers, (previous, current))
         check_service_handover(servers, (current, previous))
+        check_mixed_group(servers, previous, current)
+    with deployed(current, 1) as servers:
+        check_mixed_group(servers, previous, current)
 
 
 if __name__ == "__main__":
