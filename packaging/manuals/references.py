@@ -221,6 +221,14 @@ def registered_metrics() -> Iterator[Metric]:
                                  "".join(literals(found["help"])), where)
 
 
+def merge_alike(rows: Iterable[list[str]]) -> list[list[str]]:
+    """One row for the metrics of a subsystem, such as etcd_disk, that have the same type and labels."""
+    names = collections.defaultdict(list)
+    for name, kind, labels, _ in rows:
+        names[tuple(name.split("_")[:2]), kind, labels].append(name)
+    return [[", ".join(alike), kind, labels] for (_, kind, labels), alike in names.items()]
+
+
 def metric_tables(metrics: list[Metric], *, described: bool) -> Iterator[str]:
     """One table per program, with one row for a metric that is registered in several places."""
     head = ["Metric", "Type", "Labels", *(["Description"] if described else [])]
@@ -228,7 +236,7 @@ def metric_tables(metrics: list[Metric], *, described: bool) -> Iterator[str]:
         rows = {metric.name: [code(metric.name), metric.kind, ", ".join(map(code, metric.labels)), prose(metric.help)]
                 for metric in metrics if metric.section == section}
         if rows:
-            yield from (f"### {heading}", table(head, (row[:len(head)] for row in rows.values())))
+            yield from (f"### {heading}", table(head, rows.values() if described else merge_alike(rows.values())))
 
 
 def metrics_page() -> Iterator[str]:

@@ -20,7 +20,8 @@ INCIDENTAL = r"etcd_network_(peer_(sent|received)_failures|disconnected_peers)_t
 
 def registered(page: str) -> dict[str, str]:
     found = {f"registered {program} {name}": f"{kind}({', '.join(sorted(labels.split(', ')))})"
-             for heading, (name, kind, labels, *_) in reference_pages.rows(page, 3) for program in heading.lower().split(" and ")}
+             for heading, (names, kind, labels, *_) in reference_pages.rows(page, 3)
+             for name in names.split(", ") for program in heading.lower().split(" and ")}
     assert found, f"no metrics in:\n{page}"
     return found
 
