@@ -113,6 +113,16 @@ class Record(ReleasedCase):
             for command in ("drain --host", "add job --instance=i3 --port=80 --check=ttl:1s --remove-after=1s"):
                 self.tool("service", *command.split(), f"--proxy={proxy.endpoint}")
 
+    def record_kept_host(self) -> None:
+        host = DATA / "kept-host"
+        (host / "services").mkdir(parents=True)
+        (host / "services/web.yaml").write_text("services: [{name: web, instance: i4, port: 80, check: none, keep-if-lost: 1h}]")
+        with self.members(support.WORK / "kept", ["one"]) as (endpoint,), self.kept_host(DATA, endpoint) as proxy:
+            self.tool(*"service add api --instance=i5 --port=80 --check=none --keep-if-lost=10m".split(), f"--proxy={proxy.endpoint}")
+            wait_for(lambda: self.run_at(endpoint, "get --prefix /skydns-status/").count("#keep") == 2, "the markers")
+            save("kept-host", self.run_at(endpoint, "get --prefix /skydns-status/"))
+        proxy.log_path.unlink()
+
     def record_bucket(self) -> None:
         server = S3Server()
         self.addCleanup(server.stop)
@@ -136,6 +146,7 @@ class Record(ReleasedCase):
         self.record_three()
         self.record_users()
         self.record_group_host()
+        self.record_kept_host()
         self.record_bucket()
         (DATA / "VERSION").write_text(f"Gatehouse Version: {version}\n")
         for log in DATA.glob("*.log"):

@@ -19,6 +19,8 @@ record_release.py writes an archive. Those after 0.1.0.tar.xz also hold:
     group-host.expected  the key and the value of that host's record
     dns-mirror/          from 0.4.0 on: --mirror-dir of a proxy with --dns-public, under authentication
     bucket/              from 0.4.0 on: the objects of an S3 backup whose last segment only a head2-SLOT object names
+    kept-host/           from 0.5.0 on: --services-dir and --data-dir of a proxy with two services that have keep-if-lost
+    kept-host.expected   their markers
 
 Members go on at the addresses that their data names: in a network namespace of the test's own where one can be made.
 """
@@ -43,7 +45,7 @@ FIRST_PORTS = {"one": 27100, "m1": 27110, "m2": 27120, "m3": 27130, "users": 271
 OLD_REVISION = 100
 # What the tests open. An archive with anything else needs a new test.
 PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup", "one-state", "three-state",
-         "drained-host", "group-host", "dns-mirror", "bucket"}
+         "drained-host", "group-host", "dns-mirror", "bucket", "kept-host"}
 PIECE = 1 << 20
 
 
@@ -129,6 +131,11 @@ class ReleasedCase(Case):
                             f"--mirror-dir={data / 'dns-mirror'}"]) as proxy:
             wait_for(lambda: bytes([10, 1, 2, 3]) in dns_message.ask(port, dns_message.question("public.cluster.local")), "the address")
             yield proxy
+
+    def kept_host(self, data, endpoint):
+        """The paths are relative, because the copy of a services file names it."""
+        return cluster.Proxy([endpoint], MEMBER_BINARY().with_name("gatehouse-proxy"), data / "kept-host",
+                             ["--services-dir=services", "--data-dir=data"])
 
     def own_state(self, endpoint: str, autopilot: bool) -> dict[str, object]:
         """What a member stores beyond etcd's data."""
@@ -247,6 +254,14 @@ class Released(ReleasedCase):
                     wait_for(lambda at=at: "job" in self.tool("service", "list", at), "the service")
                     self.tool("service", "resume", "--host", at)
                     wait_for(lambda at=at: "job" not in self.tool("service", "list", at), "its removal")
+
+    def test_kept_host(self):
+        for data in self.builds("kept-host"):
+            (data / "kept-host/services/web.yaml").write_text("services: [")  # the proxy has to use its copy
+            expected = (data / "kept-host.expected").read_text()
+            with self.members(pathlib.Path(tempfile.mkdtemp(dir=data)), ["one"]) as (endpoint,), self.kept_host(data, endpoint):
+                wait_for(lambda at=endpoint, expected=expected: self.tool(f"--endpoints={at}", "get", "--prefix", "/skydns-status/") == expected,
+                         "the markers")
 
     def test_dns_mirror(self):
         for data in self.builds("dns-mirror"):
