@@ -112,12 +112,15 @@ def shorten_deprecated(text: str) -> str:
     rows = text.splitlines()[2:]
     if not text.startswith("| Flag |") or not all("(deprecated" in row for row in rows):
         return text
-    replacements = []
+    flags = collections.defaultdict(list)
     for row in rows:
         flag, default, description = row.strip("| ").split(" | ")
+        name = flag.strip("`").split()[0]
         description = re.sub(r"^(former name|older form) of | \(deprecated(?!: use).*\)", "", description)
-        replacements.append([flag, description.replace("any value but the default", f"any value but {default}" if default else "any value")])
-    return "These flags are deprecated.\n\n" + table(["Flag", "Equivalent or effect"], replacements)
+        if description == code(name.replace("experimental-", "")):
+            description = "the flag without `experimental-`"
+        flags[description.replace("any value but the default", f"any value but {default}" if default else "any value")].append(code(name))
+    return "These flags are deprecated.\n\n" + table(["Flag", "Equivalent or effect"], ([", ".join(names), text] for text, names in flags.items()))
 
 
 def command_sections(ctl: pathlib.Path, path: list[str]) -> Iterator[str]:
@@ -187,12 +190,13 @@ def link_repeated_flags(paragraphs: Iterable[str]) -> Iterator[str]:
             yield link
 
 
-def drop_empty_defaults(text: str) -> str:
-    """Removes the Default column from a table in which no flag has one. Other text is returned unchanged."""
+def as_list(text: str) -> str:
+    """Turns a table of flags into a list, because most commands have few flags and fewer defaults. Other text is returned unchanged."""
     rows = text.splitlines()[2:]
-    if not text.startswith("| Flag |") or not all("` |  | " in row for row in rows):
+    if not text.startswith("| Flag | Default |"):
         return text
-    return "\n".join([table(["Flag", "Description"], []), *(row.replace("` |  | ", "` | ", 1) for row in rows)])
+    cells = (row.strip("| ").split(" | ") for row in rows)
+    return "\n".join(f"- {flag}: {description}" + (f" (default {default})" if default else "") for flag, default, description in cells)
 
 
 def literals(source: str) -> list[str]:
@@ -255,7 +259,7 @@ def metrics_page() -> Iterator[str]:
 
 
 def pages(member: pathlib.Path, proxy: pathlib.Path, ctl: pathlib.Path) -> dict[pathlib.Path, str]:
-    commands = map(drop_empty_defaults, link_repeated_flags(merge_shared_flags(list(commands_page(ctl)))))
+    commands = map(as_list, link_repeated_flags(merge_shared_flags(list(commands_page(ctl)))))
     parts = {"flags.md": map(shorten_deprecated, flags_page(member, proxy)), "commands.md": commands, "metrics.md": metrics_page()}
     return {ROOT / "docs" / name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
 

@@ -37,7 +37,7 @@ def main() -> None:
     consul = fleets.ConsulFleet.install()
     network.enter()
     rates: dict[tuple[str, str], list[tuple[float, float]]] = {}
-    builders = {"Gatehouse": lambda stack: fleets.GatehouseFleet(stack, fleets.INSTANCES, options.bin),
+    builders = {"Gatehouse": lambda stack: fleets.GatehouseFleet(stack, fleets.INSTANCES, side_by_side.shipped_directory(options)),
                 "Consul": lambda stack: fleets.ConsulFleet(stack, fleets.INSTANCES, consul)}
     for title, build in builders.items():
         with contextlib.ExitStack() as stack:

@@ -190,7 +190,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     side_by_side.add_options(parser)
     parser.set_defaults(seconds=30)
-    parser.add_argument("fleets", nargs="*", default=["bundle:100", "bundle:1000:2m", "defaults:100", "consul:100"],
+    parser.add_argument("fleets", nargs="*", default=["bundle:30", "consul:30", "bundle:100", "kept:1000"],
                         metavar="KIND:HOSTS[:TTL]", help="bundle, defaults (the bundle without its tuning), open (the bundle without "
                         "authentication), kept (the bundle with keep-if-lost) or consul; a multiple of ten; --services-ttl (default: %(default)s)")
     parser.add_argument("--threads", type=int, help="of each proxy, instead of the bundle's or the default")
@@ -205,7 +205,7 @@ def main() -> None:
         column = columns[f"{title}, {int(size):,} hosts" + (f", TTL {ttl}" if ttl else "")] = {}
         with contextlib.ExitStack() as stack:
             fleet = (fleets.ConsulFleet(stack, int(size), consul) if kind == "consul" else
-                     fleets.GatehouseFleet(stack, int(size), options.bin, kind))
+                     fleets.GatehouseFleet(stack, int(size), side_by_side.shipped_directory(options), kind))
             if ttl:
                 for host in fleet.hosts:
                     host.argv.append(f"--services-ttl={ttl}")

@@ -137,9 +137,10 @@ def main() -> None:
     parser.add_argument("--beside", type=pathlib.Path, help="also measure this gatehouse-proxy, in front of the same members")
     options = parser.parse_args()
     network.enter()
-    proxies = {"Gatehouse": options.bin / "gatehouse-proxy"} | ({"The other proxy": options.beside.resolve()} if options.beside else {})
+    programs = side_by_side.shipped_directory(options)
+    proxies = {"Gatehouse": programs / "gatehouse-proxy"} | ({"The other proxy": options.beside.resolve()} if options.beside else {})
     with contextlib.ExitStack() as stack:
-        site = fleets.GatehouseFleet(stack, options.hosts, options.bin)
+        site = fleets.GatehouseFleet(stack, options.hosts, programs)
         site.site.shell("cluster/ctl role grant-permission app readwrite --prefix /skydns")
         columns = {title: measure(site, proxy, options.seconds) for title, proxy in proxies.items()}
     rows = [f"| {row} | {' | '.join(column[row] for column in columns.values())} |" for row in columns["Gatehouse"]]

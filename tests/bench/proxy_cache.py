@@ -246,7 +246,7 @@ def main() -> int:
     options = parser.parse_args()
     os.environ.pop("GATEHOUSE_PROXY", None)  # it would replace every proxy
     bench.require_program(options.bin / "gatehouse-proxy")
-    bench.measured(options.bin / "gatehouse-proxy")
+    options.bin = bench.shipped_directory(options)
     lines = list(light_scenarios(options)) if {"reads", "watches"} & set(options.scenarios) else []
     if "unique" in options.scenarios:
         lines += [line for setup in options.setups for line in unique(options, setup)]

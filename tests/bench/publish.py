@@ -7,7 +7,8 @@ A page marks each table with <!-- generated: NAME --> and <!-- end -->; the text
 import html
 import pathlib
 import re
-from collections.abc import Iterator, Sequence
+import statistics
+from collections.abc import Callable, Iterator, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = "tests/bench/results.md"
@@ -24,8 +25,8 @@ SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three memb
 CACHING, DNS = "Caching without configuration", "DNS under dnsperf"
 DISTANCE = "Distant members"
 # The sections whose tables are published unchanged, by the name in the marker.
-COPIED = {"kubernetes": KUBERNETES, "proxy": FORWARDED, "responses": RESPONSES, "delete": DELETE, "largest": LARGEST,
-          "fleet": "Fleet", "dns": DNS, "cold": "A database larger than memory", "distance": DISTANCE}
+COPIED = {"kubernetes": KUBERNETES, "fleet": "Fleet", "large_fleet": "Large fleet", "dns": DNS, "backup": "Recovery point"}
+TOOL_PUTS = "Put to the leader, 1,000 clients"
 SET_UPS, CACHING_PROXIES = ("plain", "production"), ("gatehouse", "forwarding", "etcd")
 
 # A label, then the section of results.md and the leading cells of the rows to take from it.
@@ -130,6 +131,7 @@ def summary(results: Results) -> str:
         results.down((f"{FIXED_PUTS}, three members: CPU per put, µs", WRITES, FIXED_PUTS), 3),
         results.down(("The same: p99 latency, ms", WRITES, FIXED_PUTS), 2),
         results.rates(("Puts per second, one member, 256 in flight", ONE, "put", "16 x 16")),
+        results.down(("The same with etcd's `benchmark` tool, three members", ETCD_TOOL, TOOL_PUTS), 1),
         *(results.across(each) for each in (FAILOVER, MEMORY[0]))])
 
 
@@ -152,9 +154,14 @@ def proxy_summary(results: Results) -> str:
     def cached(label: str, load: str, column: int) -> list[str]:
         return [label, *(caching_figures(results, "plain", load, proxy)[column] for proxy in ("gatehouse", "etcd")), "", ""]
 
-    # Of the comparisons with Consul, only this one is fair: its fleet saturated the machine.
+    def against_direct(label: str, choose: Callable[[list[float]], float]) -> list[str]:
+        columns = ([float(row[column]) for row in results.rows(DISTANCE)[2:] if row[column] != "fails"] for column in (4, 5))
+        return [label, *(f"{choose(ratios):.2f}" if ratios else MISSING for ratios in columns), "", ""]
+
     *dns, consul = results.down(("CPU per DNS query (A), µs", DNS, "A"), 2)
     return table(["Proxies", *proxies, "Consul"], [
+        against_direct("Time as a multiple of a direct connection's, 20 ms from the members: median", statistics.median),
+        against_direct("The same in the worst workload", max),
         forwarded("Forwarded gets per second, one client", "Get, 1 × 1"),
         forwarded("Forwarded gets per second, 256 in flight", "Get, 16 × 16"),
         [*results.down(("Events per second to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"), 1), "", ""],
@@ -166,37 +173,47 @@ def proxy_summary(results: Results) -> str:
 def caching(results: Results) -> str:
     def row(set_up: str, load: str) -> list[str]:
         columns = zip(*(caching_figures(results, set_up, load, proxy) for proxy in CACHING_PROXIES))
-        return [f"{set_up}, {load}", *(" / ".join(filter(None, column)) for column in columns)]
+        saved, calls, _, cpu = (" / ".join(filter(None, column)) for column in columns)
+        return [f"{set_up}, {load}", saved, calls, cpu]
 
-    costs = ["Calls/s", "Stream messages/s", "CPU, ms/s"]
-    return "\n".join([
-        table(["Load", "% from memory", *costs],
-              [row(set_up, load) for set_up in SET_UPS for load in ("idle", "reads", "reads and writes")]),
-        table(["Load", "Watchers on members", *costs], [row(set_up, "watches") for set_up in SET_UPS]),
-        table(["A million keys, each read once", "% from memory", "Mirrors, MiB", "Peak RSS, MiB", "Proxy's CPU, µs", "Members' CPU, µs"],
-              [results.across((set_up, CACHING, set_up, "gatehouse"), 5) for set_up in SET_UPS])])
+    return table(["Load", "% from memory, or watchers on members", "Calls/s", "CPU, ms/s"],
+                 [row(set_up, load) for set_up in SET_UPS for load in ("idle", "reads", "watches")])
 
 
-def spread_table(results: Results, section: str) -> str:
-    """The section's first table, with both servers of a workload in one row. Only the rates keep their ranges."""
-    lines = results.rows(section)
-    if not lines:
-        return MISSING + "\n"
-    head = lines[0]
+def forwarding(results: Results) -> str:
+    """One row per proxy, without the ranges."""
+    loads = ("Get, 1 × 1", "Get, 16 × 16")
+    return table(["Proxy", "1 × 1: per second", "p99, ms", "CPU, µs", "16 × 16: per second", "p99, ms", "CPU, µs"],
+                 [[proxy, *(median(cell) for load in loads for row in results.rows(FORWARDED, load, proxy) for cell in row)]
+                  for proxy, *_ in results.rows(FORWARDED, loads[0])])
+
+
+def distance(results: Results) -> str:
+    """One row per workload. Of its runs with many items, each proxy's worst counts."""
+    def cell(rows: list[list[str]]) -> str:
+        return " / ".join(max((row[column] for row in rows), key=lambda text: float(text.replace("fails", "inf")))
+                          for column in (3, 4)) if rows else ""
+
+    workloads = {row[0]: results.rows(DISTANCE, row[0]) for row in results.rows(DISTANCE)[2:]}
+    return table(["Workload", "One item", "Many items"],
+                 [[name, cell([row for row in rows if row[0] == "1"]), cell([row for row in rows if row[0] != "1"])]
+                  for name, rows in workloads.items()])
+
+
+def writes(results: Results) -> str:
+    """Both servers of a workload in one row. Only the rates keep their ranges."""
     rows = []
-    for load in dict.fromkeys(line[0] for line in lines[2:] if len(line) == len(head)):
-        rates, *others = (results.down((load, section, load), column) for column in range(1, len(head) - 1))
+    for load in (*((each, WRITES, each) for each in (FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS)),
+                 ("etcd's `benchmark` tool, 1,000 clients", ETCD_TOOL, TOOL_PUTS)):
+        rates, *others = (results.down(load, column) for column in (1, 2, 3))
         rows.append(rates + [" / ".join(map(median, other[1:])) for other in others])
-    return table(["Workload", "Gatehouse, per second", "etcd, per second", *head[3:]], rows)
+    return table(["Workload", "Gatehouse, per second", "etcd, per second", "p99 latency, ms", "CPU per operation, µs"], rows)
 
 
 def sources(results: Results) -> str:
-    """The scripts, grouped by the date and machine of their run."""
-    runs: dict[str, list[str]] = {}
-    for text in results.sections.values():
-        if found := re.search(r"(?m)^- `tests/bench/(\S+).*`, ([\d-]+).*\n- (.*), Linux", text):
-            runs.setdefault(f"{found[2]}, {found[3]}", []).append(f"`{found[1]}`")
-    return "".join(f"- {run}: {', '.join(scripts)}\n" for run, scripts in runs.items())
+    """The commit, date and machine of the runs. There is one line unless parts were recorded separately."""
+    runs = re.findall(r"(?m)^- `tests/bench/.*`, ([\d-]+), programs built from (.*), scripts.*\n- (.*), Linux", "".join(results.sections.values()))
+    return "".join(f"- Commit {commit}, on {date}, on {machine}\n" for date, commit, machine in dict.fromkeys(runs))
 
 
 def load_table(results: Results, loads: Sequence[Selection]) -> str:
@@ -208,8 +225,9 @@ def tables(results: Results) -> dict[str, str]:
     return {
         "summary": summary(results),
         "proxy_summary": proxy_summary(results),
-        "writes": spread_table(results, WRITES),
-        "etcd_tool": spread_table(results, ETCD_TOOL),
+        "proxy": forwarding(results),
+        "distance": distance(results),
+        "writes": writes(results),
         "caching": caching(results),
         "sources": sources(results),
         "members": load_table(results, MEMBER_LOADS),

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Measures and records the tables of docs/performance.md. Needs a clean work tree and an idle machine.
 
-The part "largest" temporarily fills the disk of build/, except for 8 GB. A failed part does not stop the others.
+A failed part does not stop the others.
 """
 
 import argparse
@@ -23,15 +23,13 @@ PARTS = {
     "etcd-tool": ("etcd_benchmark.py --rounds 3 --scale 0.2", "--scale 0.01"),
     "proxy": ("proxy_get.py --rounds 3 --seconds 2", ""),
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
-    "caching": ("proxy_cache.py", "--warm-up 1 --keys 2000 --directories 2"),
+    "caching": ("proxy_cache.py --scenarios reads watches --seconds 15", "--warm-up 1"),
     "distance": ("proxy_distance.py", "--only ^get"),
     "fleet": ("fleet.py", "--at-rest bundle:10 consul:10"),
     "dns": ("dns_rate.py --rounds 3", ""),
-    "responses": ("large_responses.py --rounds 3 --seconds 2 --megabytes 25", "--megabytes 1"),
-    "delete": ("large_delete.py", "--keys 20000"),
-    "cold": ("cold_reads.py --rounds 3 --seconds 2 --keys 500000", "--keys 100000"),
+    "large-fleet": ("large_fleet.py", "--hosts 10"),
+    "backup": ("recovery_point.py", ""),
     "tls": ("tls.py --rounds 3 --seconds 1", ""),
-    "largest": ("largest_database.py", "--gigabytes 0.1"),
 }
 
 

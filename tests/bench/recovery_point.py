@@ -52,7 +52,7 @@ def measure(options: argparse.Namespace, latency_s: float) -> list[float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     side_by_side.add_options(parser)
-    parser.add_argument("--latency", type=float, nargs="+", default=[0.03, 0.28], help="seconds per S3 request (default: %(default)s)")
+    parser.add_argument("--latency", type=float, nargs="+", default=[0.03, 0.15, 0.28], help="seconds per S3 request (default: %(default)s)")
     parser.set_defaults(seconds=30)
     options = parser.parse_args()
     lines = ["| Time per S3 request, s | Median loss, s | Largest loss, s |", "|---:|---:|---:|"]

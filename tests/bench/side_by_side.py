@@ -175,6 +175,10 @@ def shipped(options: argparse.Namespace, name: str = "gatehouse-member") -> str:
     return measured(options.bin / name)
 
 
+def shipped_directory(options: argparse.Namespace) -> pathlib.Path:
+    return pathlib.Path(shipped(options)).parent
+
+
 def contestants(options: argparse.Namespace) -> dict[str, str]:
     """Programs by name, ours first."""
     return dict([(OURS, shipped(options)), peer(options.vs)])

@@ -22,7 +22,7 @@ class References(support.Case):
     def test_each_command_names_all_of_its_flags(self) -> None:
         def flags(page: str) -> dict[str, set[str]]:
             sections = (text.partition("\n") for text in re.split(r"(?m)^##+ ", page))
-            return {command: set(re.findall(r"(?:\| `|: `|, `?)(--[\w-]+)", text)) for command, _, text in sections}
+            return {command: set(re.findall(r"(?:[|-] `|: `|, `?)(--[\w-]+)", text)) for command, _, text in sections}
 
         documented = flags((cluster.ROOT / "docs/commands.md").read_text(encoding="utf-8"))
         self.assertIn("--initial-cluster", documented["snapshot restore"])

@@ -155,5 +155,5 @@ def remove(_member: Guest, host: Guest) -> None:
     host.expect("find /etc/gatehouse /etc/default /var/lib -maxdepth 2 -type f -path '*gatehouse*'", "/etc/gatehouse/services.d/web.yaml")
 
 
-STEPS = (install, deployment_user, restart_of_the_proxy, reboot, draining_unit, load_balancers, resolved, nginx_by_name, containers,
+STEPS = (install, deployment_user, restart_of_the_proxy, reboot, draining_unit, load_balancers, resolved, containers, nginx_by_name,
          reboot_in_an_outage, remove)
