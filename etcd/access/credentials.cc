@@ -97,8 +97,10 @@ bool is_old_auth_revision(std::string_view message) {
          message.find("revision in header is old") != std::string_view::npos;  // etcd 3.4
 }
 
+bool is_invalid_token(std::string_view message) { return mentions(message, errors::kInvalidToken); }
+
 bool is_token_error(std::string_view message) {
-  return mentions(message, errors::kUserEmpty) || mentions(message, errors::kInvalidToken) ||
+  return mentions(message, errors::kUserEmpty) || is_invalid_token(message) ||
          is_old_auth_revision(message);
 }
 

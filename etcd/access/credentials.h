@@ -58,6 +58,8 @@ rpc::CallOptions options_as_caller(const http::ServerStream& stream);
 bool is_old_auth_revision(std::string_view message);
 // Whether it says that the token is missing, unknown, expired or too old: a login may help.
 bool is_token_error(std::string_view message);
+// Also in the form in which etcd up to 3.5 refuses maintenance calls.
+bool is_invalid_token(std::string_view message);
 // The same, or "permission denied", which is all that etcd 3.4 and 3.5 say to a refused watch.
 bool is_auth_error(std::string_view message);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/access/credentials.h"
 #include "etcd/errors.h"
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
@@ -210,9 +211,10 @@ void Call::answered() {
   sent_.clear();
 }
 
+// With TLS, etcd sends headers even before it refuses a token, so its headers are no answer yet.
 void Call::on_initial_metadata(const rpc::Metadata& metadata) {
-  answered();
-  handler_.on_initial_metadata(metadata);
+  if (endpoint_->history().id() != 0) answered();
+  if (!std::exchange(headers_passed_, true)) handler_.on_initial_metadata(metadata);
 }
 
 void Call::on_message(std::string_view message) {
@@ -289,7 +291,7 @@ bool Call::other_endpoint_may_vote() const {
 // etcd can refuse a simple token that another member has just issued. A client of that one member
 // would not notice.
 bool Call::token_may_be_too_new(const rpc::CallResult& result) const {
-  return etcd::errors::kInvalidToken.matches(result.status) && repeatable_ &&
+  return etcd::is_invalid_token(result.status.message()) && repeatable_ &&
          endpoint_->history().id() == 0 && !TokenRefresher::simple_token(options_.metadata).empty();
 }
 
@@ -302,7 +304,8 @@ bool Call::repeat(bool usable_only) {
 }
 
 bool Call::safe_to_repeat(const rpc::CallResult& result) const {
-  if (result.status.code() != StatusCode::kUnavailable || !repeatable_) return false;
+  if (result.status.code() != StatusCode::kUnavailable || !repeatable_ || headers_passed_)
+    return false;
   return result.executed == rpc::Executed::kNo || kind_.repeat != Repeat::kNever;
 }
 

@@ -124,6 +124,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   // Until the client has seen something of the answer:
   bool repeatable_ = true;
+  bool headers_passed_ = false;  // from then on, only a refused token repeats it
   bool half_closed_ = false;
   std::vector<std::string> sent_;
   size_t sent_bytes_ = 0;

@@ -75,10 +75,11 @@ struct Cluster {
         });
     rpc::add_unary<etcdserverpb::PutRequest, etcdserverpb::PutResponse>(
         host.server, "etcdserverpb.KV", "Put",
-        [this, address](rpc::ServerCall&, const etcdserverpb::PutRequest&,
+        [this, address](rpc::ServerCall& call, const etcdserverpb::PutRequest&,
                         etcdserverpb::PutResponse& response) {
+          if (headers_first) call.send_initial_metadata({{"access-control-allow-origin", "*"}});
           if (learners.contains(address)) return etcd::errors::kNotForLearner.status();
-          if (without_token.contains(address)) return etcd::errors::kInvalidToken.status();
+          if (without_token.contains(address)) return token_refusal;
           response.mutable_header()->set_revision(++revision);
           ++puts[address];
           return Status();
@@ -160,10 +161,12 @@ struct Cluster {
   std::set<std::string> learners;
   std::set<std::string> without_token;        // they refuse puts
   std::map<std::string, std::string> errors;  // in Status
+  Status token_refusal = etcd::errors::kInvalidToken.status();
   std::map<std::string, rpc::Metadata> status_metadata;
   std::map<std::string, uint64_t> cluster_ids;
   std::map<std::string, int64_t> status_revisions;
   bool refuses_status = false;
+  bool headers_first = false;  // also before the refusal of a put
   etcdserverpb::MemberListResponse member_list;
   std::unique_ptr<Upstream> upstream;
 };

@@ -312,6 +312,24 @@ TEST(SimpleToken, IsRefusedOnlyIfNoEtcdMemberKnowsIt) {
   EXPECT_EQ(cluster.revision, 2);
 }
 
+TEST(SimpleToken, IsTriedElsewhereAfterEachFormOfEtcdsRefusal) {
+  for (const CallKind kind : {kWrite, kStream}) {
+    Cluster cluster;
+    cluster.without_token = {"m1:1", "m2:1"};
+    cluster.token_refusal = Status(StatusCode::kUnknown, "auth: invalid auth token");
+    cluster.headers_first = true;
+    for (size_t i = 0; i < kMembers.size(); ++i) {
+      Recorder put;
+      cluster.begin(put, kind, "/etcdserverpb.KV/Put",
+                    {.metadata = {{"token", "abcdefghijklmnop.7"}}});
+      put.call->send("");
+      put.call->half_close();
+      cluster.rig.sim.run_until_idle();
+      EXPECT_EQ(put.code(), StatusCode::kOk);
+    }
+  }
+}
+
 TEST(MemberSync, TakesTheClientUrlsOfTheVotingMembers) {
   Cluster cluster;
   for (const char* url : {"m3:1", "m2:1"}) {
