@@ -101,7 +101,8 @@ mirror::MirrorsOptions mirrors_options(const Destination& destination) {
                                  .max_stale_ms = ms(destination.max_stale),
                                  .by_use = destination.mirror_by_use,
                                  .idle_ms = ms(destination.mirror_idle_timeout),
-                                 .borrow_for_watches = destination.mirror_borrow_for_watches};
+                                 .borrow_for_watches = destination.mirror_borrow_for_watches,
+                                 .saved = !destination.mirror_dir.empty()};
   for (const std::string& prefix : destination.mirror_prefixes) {
     mirrors.prefixes.push_back(destination.key_namespace + prefix);
   }
@@ -149,7 +150,7 @@ Status load_member_tls(const Destination& destination, const std::vector<std::st
   tls::ClientOptions client = destination.member_tls;
   client.alpn = {"h2"};
   auto for_calls = tls::ReloadingContext::client(client, on_reload);
-  if (!for_calls.ok()) return for_calls.status();
+  if (!for_calls.ok()) return for_calls.status().with_context("--cacert, --cert or --key");
   client.alpn = {"http/1.1"};
   auto for_http = tls::ReloadingContext::client(client, on_reload);
   if (!for_http.ok()) return for_http.status();

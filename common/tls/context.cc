@@ -172,7 +172,8 @@ Result<std::shared_ptr<const Context>> Context::create(const ClientOptions& opti
     const std::string& name = credentials.identity->certificates.front().names.common_name;
     if (options.refuse_common_name && !name.empty()) {
       return invalid_argument("tls: cert_file " + options.cert_file +
-                              ": cert has non empty Common Name (" + name + ")");
+                              ": cert has non empty Common Name (" + name +
+                              "), which members would take as the user of anonymous clients");
     }
   }
   impl->server_name = options.server_name;

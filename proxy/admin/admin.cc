@@ -7,6 +7,7 @@
 #include "common/web/answer.h"
 #include "etcd/client/methods.h"
 #include "etcd/transcode/envelope.h"
+#include "proxy/upstream/account.h"
 #include "proxy/upstream/read_probe.h"
 
 namespace gatehouse::admin {
@@ -111,6 +112,8 @@ std::unique_ptr<rpc::ClientCall> check_members(
     upstream::Upstream& upstream, UniqueFunction<void(const std::string& failure)> done) {
   rpc::CallOptions options;
   options.deadline_ms = upstream.executor().now_ms() + kHealthTimeoutMs;
+  // etcd can log an error for each anonymous request.
+  if (const upstream::Account* account = upstream.options().account) account->sign(options);
   upstream::Target target(upstream, {.repeat = upstream::Repeat::kUntilAnswered});
   return rpc::call_unary(
       target, client::kRange.path, options, upstream::probe_request(),

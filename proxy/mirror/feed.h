@@ -136,6 +136,7 @@ class Feed final : private rpc::ClientHandler,
   void ask_version();
   void on_status(std::string_view response);
   void check();
+  bool needs_anonymous_access();
   bool can_skip_check();
   void check_without_credentials();
   // The one that this feed takes part in; null if it asks alone.

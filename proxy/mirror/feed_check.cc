@@ -36,11 +36,20 @@ void Feed::check() {
     return check_timer_.arm(kCheckMs);
   }
   RevisionCheck* const shared = shared_check();
-  // Anonymous requests are rare while authentication is on, because members count refusals.
-  if (shared == nullptr) return ask_revision(++named_checks_ % kNamelessEvery != 0);
+  if (shared == nullptr) {
+    return ask_revision(++named_checks_ % kNamelessEvery != 0 || !needs_anonymous_access());
+  }
   std::optional<Caller> caller = guarded_ ? mirrors_.prober(mirror_, executor_.now_ms()) : Caller();
   if (!caller) return check_without_credentials();
   shared->ask(*std::move(caller));
+}
+
+// Only an anonymous request shows that authentication is off again. Members count its refusal, and
+// etcd can log an error with a stack trace, so it is sent only if the answer matters.
+bool Feed::needs_anonymous_access() {
+  const MirrorsOptions& options = mirrors_.options();
+  return mirror_.had_anonymous_client() ||
+         (mirrors_.serves_dns(mirror_) ? !options.dns_public : options.saved);
 }
 
 bool Feed::can_skip_check() {

@@ -110,9 +110,9 @@ class Mirror {
   int64_t fresh_ms() const { return fresh_ms_.load(std::memory_order_acquire); }
   // Executor::now_ms() when the feed last omitted a check because no client uses the mirror; 0 if
   // it never has. Until then, its age was no sign of trouble.
+  uint64_t rested_ms() const { return rested_ms_.load(std::memory_order_relaxed); }
   // Its copy on disk was made while anyone could read it.
   bool saved_without_auth() const { return saved_without_auth_.load(); }
-  uint64_t rested_ms() const { return rested_ms_.load(std::memory_order_relaxed); }
   // All was committed up to `revision` when a member was asked at asked_ms.
   void confirm(int64_t revision, uint64_t asked_ms);
 
@@ -163,6 +163,9 @@ class Mirror {
   // How much it is used: range requests that it has answered, and watchers that it feeds now.
   void count_reads(uint64_t more) { reads_.fetch_add(more, std::memory_order_relaxed); }
   uint64_t reads() const { return reads_.load(std::memory_order_relaxed); }
+  // Whether it has had to pass an anonymous client on to a member, since that was last asked.
+  void note_anonymous_client() { anonymous_client_.store(true, std::memory_order_relaxed); }
+  bool had_anonymous_client() { return anonymous_client_.exchange(false); }
   void count_watchers(int64_t more) { watchers_.fetch_add(more, std::memory_order_relaxed); }
   int64_t watchers() const { return watchers_.load(std::memory_order_relaxed); }
   // Those of them that want progress notifications, and may be idle while the mirror is not.
@@ -233,6 +236,7 @@ class Mirror {
 
   // Written by all loops, so not beside what they read for each request.
   alignas(64) std::atomic<uint64_t> reads_{0};
+  std::atomic<bool> anonymous_client_{false};
   std::atomic<int64_t> watchers_{0};
   std::atomic<int64_t> partial_watchers_{0};
   std::atomic<uint64_t> saved_bytes_{0};
@@ -286,6 +290,7 @@ struct MirrorsOptions {
   // One of `prefixes`, or "". DNS cannot fall back on members, so other mirrors yield to this one.
   std::string dns_prefix;
   bool dns_public = false;
+  bool saved = false;  // there is a --mirror-dir
 };
 
 class Mirrors {

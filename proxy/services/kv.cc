@@ -231,6 +231,7 @@ class Range : public rpc::ServerHandler,
     if (decision.action == mirror::Action::kForward) {
       // Otherwise the client's next read would find the mirror behind again.
       if (decision.reason == Forwarded::kStale) mirror_->want(needed_);
+      if (decision.reason == Forwarded::kUnauthorized) mirror_->note_anonymous_client();
       return forward(decision);
     }
     if (started_us_ == 0) started_us_ = reader_.executor().now_us();

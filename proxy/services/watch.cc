@@ -149,6 +149,7 @@ class WatchCall final : public rpc::ServerHandler,
          .member_answers = service_.reader_.member_answers(),
          .request = mirror::Request::kWatch,
          .permission = named_ ? mirror::Permission::kUnchecked : mirror::Permission::kAnonymous});
+    if (decision.reason == mirror::Forwarded::kUnauthorized) mirror_->note_anonymous_client();
     if (decision.action == mirror::Action::kForward) return pass_pending();
     if (decision.action == mirror::Action::kAuthorize) {
       return service_.authorizer_.ask(call_.metadata(), *mirror_, range, /*serializable=*/false,

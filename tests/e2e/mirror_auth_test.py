@@ -232,6 +232,17 @@ class MirrorAuth:
         wait_for(lambda: self.state() == "serving", "the mirror to be everybody's again")
         self.assertEqual(outcome(lambda: proxy.range("/b/2")), [b"/b/2"])
 
+    def test_no_anonymous_request_is_refused_while_no_client_is_anonymous(self):
+        def reads(**labels):
+            return support.total(support.metrics(self.cluster.members[0].health_port, "/metrics"), "grpc_server_handled_total",
+                                 grpc_method="Range", **labels)
+
+        self.guarded()
+        before, refused = reads(grpc_code="OK"), reads(grpc_code="InvalidArgument")
+        self.assertGreater(refused, 0)  # which is how it has learned that it needs its user
+        wait_for(lambda: reads(grpc_code="OK") > before + 11, "more checks than there were between two anonymous ones")
+        self.assertEqual(reads(grpc_code="InvalidArgument"), refused)
+
     def test_a_member_that_forgets_all_tokens(self):
         proxy = self.guarded()
         self.cluster.members[0].kill()

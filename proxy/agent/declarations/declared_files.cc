@@ -139,7 +139,7 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
     static_cast<void>(std::filesystem::directory_iterator(sources_.directory, error));
   }
   if (error == std::errc::no_such_file_or_directory) {
-    LOG_WARN(logger_, "--services-dir does not exist; it is read once it is created",
+    LOG_INFO(logger_, "--services-dir does not exist; it is read once it is created",
              {"directory", sources_.directory});
   }
   std::vector<std::string> paths = scan();
