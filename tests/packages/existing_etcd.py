@@ -11,6 +11,7 @@ from tests.packages.chroot import run
 
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
 WATCHERS = 5
+PASSWORD = 'pa$s #w"ord'
 
 
 def start_etcd(stack, etcd, work):
@@ -31,7 +32,7 @@ def start_etcd(stack, etcd, work):
 
 def check(debian, services, etcd, packages):
     page = (cluster.ROOT / "docs/proxy.md").read_text(encoding="utf-8").partition("## In front of an existing etcd")[2]
-    users, certificate, install, observe = re.findall(r"(?ms)^```sh ignore\n(.*?)^```", page.partition("\n## ")[0])
+    users, certificate, install, observe = re.findall(r"(?ms)^```sh ignore\n(.*?)^```", page.replace("PASSWORD", PASSWORD))[:4]
     work = debian.root / "tmp/existing"
     with contextlib.ExitStack() as stack:
         made = start_etcd(stack, etcd, work)
@@ -72,5 +73,7 @@ def check(debian, services, etcd, packages):
         assert "permission denied" in shell("! etcdctl get /app/k", **application | {"ETCDCTL_USER": "other:pw"})
         assert "user name is empty" in shell("! etcdctl get /app/k", ETCDCTL_ENDPOINTS=application["ETCDCTL_ENDPOINTS"])
         assert not re.search('"level":"(warn|error)"', proxy.log()), proxy.log()
+        shell("unset ETCDCTL_CERT ETCDCTL_KEY; ! etcdctl get /app/k", **application | {"ETCDCTL_DIAL_TIMEOUT": "2s", "ETCDCTL_COMMAND_TIMEOUT": "2s"})
+        assert metric("cache_serving") == 1
         services.stop()
     shutil.rmtree(work)
