@@ -119,7 +119,7 @@ def shorten_deprecated(text: str) -> str:
         description = re.sub(r"^(former name|older form) of | \(deprecated(?!: use).*\)", "", description)
         if description == code(name.replace("experimental-", "")):
             description = "the flag without `experimental-`"
-        flags[description.replace("any value but the default", f"any value but {default}" if default else "any value")].append(code(name))
+        flags[description.replace("any value but the default", f"any value but {default}" if default else "any value")].append(flag)
     return "These flags are deprecated.\n\n" + table(["Flag", "Equivalent or effect"], ([", ".join(names), text] for text, names in flags.items()))
 
 
