@@ -112,15 +112,12 @@ def shorten_deprecated(text: str) -> str:
     rows = text.splitlines()[2:]
     if not text.startswith("| Flag |") or not all("(deprecated" in row for row in rows):
         return text
-    flags = collections.defaultdict(list)
+    replacements = []
     for row in rows:
         flag, default, description = row.strip("| ").split(" | ")
-        name = flag.strip("`").split()[0]
         description = re.sub(r"^(former name|older form) of | \(deprecated(?!: use).*\)", "", description)
-        if description == code(name.replace("experimental-", "")):
-            description = "the flag without `experimental-`"
-        flags[description.replace("any value but the default", f"any value but {default}" if default else "any value")].append(flag)
-    return "These flags are deprecated.\n\n" + table(["Flag", "Equivalent or effect"], ([", ".join(names), text] for text, names in flags.items()))
+        replacements.append([flag, description.replace("any value but the default", f"any value but {default}" if default else "any value")])
+    return "These flags are deprecated.\n\n" + table(["Flag", "Equivalent or effect"], replacements)
 
 
 def command_sections(ctl: pathlib.Path, path: list[str]) -> Iterator[str]:
