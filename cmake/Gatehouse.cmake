@@ -3,7 +3,6 @@
 include(CodeSize)
 include(CompileTime)
 include(Hardening)
-include(ProfileGuided)
 
 # A request makes some hundred calls of libc, nghttp2 and the allocator: without a stub in between, 1 to 3 % less CPU.
 add_compile_options($<$<CONFIG:Release>:-fno-plt>)

@@ -36,13 +36,8 @@ set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc
 gatehouse_units(transfer_units ctl_transfer ${transfer})
 target_sources(ctl PRIVATE ${transfer_units})
 set_property(TARGET ctl APPEND PROPERTY GATEHOUSE_SOURCES ${transfer})
-if(GATEHOUSE_PROFILE STREQUAL "use")
-  # The tool has no profile. Optimizing it for size helps to keep the archive under 20 MB.
-  target_compile_options(ctl PRIVATE -Os -fno-profile-use)
-else()
-  # The tool waits for servers, so -O2 would only lengthen the build.
-  target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)
-endif()
+# The tool waits for servers, so -O2 would only lengthen the build.
+target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)
 
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
 

@@ -20,9 +20,6 @@
 
 #include "common/base/ascii.h"
 
-// Linked only into the instrumented programs of packaging/optimize.
-extern "C" [[gnu::weak]] void __gcov_dump();  // NOLINT(bugprone-reserved-identifier)
-
 namespace gatehouse::env {
 
 Status notify_supervisor(std::string_view state) {
@@ -67,7 +64,6 @@ void end_by_signal(int signal) {
 #ifdef __SANITIZE_ADDRESS__
   __lsan_do_leak_check();  // otherwise only exit() runs it
 #endif
-  if (__gcov_dump != nullptr) __gcov_dump();
   if (::getpid() == 1) ::_exit(0);
   struct sigaction standard {};
   standard.sa_handler = SIG_DFL;

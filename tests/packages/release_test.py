@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 from tests.lib import cluster
+from tests.packages import containers
 from tests.packages.chroot import run
 
 BUILD = pathlib.Path(os.environ.get("GATEHOUSE_MEMBER", cluster.ROOT / "build/release/bin/static/gatehouse-member")).parents[2]
@@ -29,6 +30,9 @@ class Release(unittest.TestCase):
                  *(f"gatehouse-{package}_{version}_{arch}.deb" for package in ("member", "proxy", "tools"))]
         self.assertCountEqual(os.listdir(self.output), [*names, "SHA256SUMS"])
         self.assertCountEqual(run("sha256sum", "-c", "SHA256SUMS", cwd=self.output).splitlines(), [f"{name}: OK" for name in names])
+
+        tested = containers.pack(self.work / "tested")  # what the other tests of this stage unpack
+        self.assertTrue(tested.read_bytes() == (self.output / f"{stem}.tar.gz").read_bytes())
 
         sbom = json.loads((self.output / f"{stem}.cdx.json").read_text())
         product = sbom["metadata"]["component"]
