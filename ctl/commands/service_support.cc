@@ -30,9 +30,14 @@ Exit LocalProxy::connect(Invocation& in) {
 }
 
 Exit LocalProxy::list(JsonValue& page) {
-  CTL_RETURN_IF_FAILED(ask({.path = "/debug/services"}, page));
-  if (page["silent"].elements().empty()) return {};
-  return {kExitError, "the proxy is too busy to list its services; try again"};
+  // The proxy waits only a second for the thread that has the services.
+  const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
+  do {
+    CTL_RETURN_IF_FAILED(ask({.path = "/debug/services"}, page));
+    if (page["silent"].elements().empty()) return {};
+  } while (std::chrono::steady_clock::now() < deadline);
+  return {kExitError,
+          "the proxy is too busy to list its services; try again, or raise --command-timeout"};
 }
 
 std::vector<std::string> LocalProxy::rejected_declarations() {

@@ -2,6 +2,7 @@
 """Discovery while hosts, members or records are in trouble.    host_trouble_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
+import http.server
 import json
 import socket
 import threading
@@ -145,6 +146,21 @@ class OneHost(TroubleCase):
         link.cut()
         self.assertNotEqual(self.service(host, "drain", "web", "--min-healthy=1", "--command-timeout=1s")[0], 0)
         self.assertFalse(self.fetch(host.port, "/debug/services")[1]["items"][0]["drained"])
+
+    def test_the_tool_waits_for_a_busy_proxy(self):
+        pages = [{"silent": ["loop-0"], "items": []}] * 2
+
+        class Busy(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                page = pages.pop() if pages and "/debug/services" in self.path else {"items": [{"service": "web"}]}
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(json.dumps(page).encode())
+
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Busy))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        self.assertIn("web", self.ctl("service", "list", f"--proxy=127.0.0.1:{server.server_port}", "--command-timeout=30s"))
 
     def test_the_guard_lets_a_failing_instance_go(self):
         host = self.host([{"name": "web", "port": cluster.free_port(), "check": FAST}])
