@@ -118,7 +118,7 @@ class Record(ReleasedCase):
         (host / "services").mkdir(parents=True)
         (host / "services/web.yaml").write_text("services: [{name: web, instance: i4, port: 80, check: none, keep-if-lost: 1h}]")
         with self.members(support.WORK / "kept", ["one"]) as (endpoint,), self.kept_host(DATA, endpoint) as proxy:
-            self.tool(*"service add api --instance=i5 --port=80 --check=none --keep-if-lost=10m".split(), f"--proxy={proxy.endpoint}")
+            self.tool("service", "add", "api", "--instance=i5", "--port=80", "--check=none", "--keep-if-lost=10m", f"--proxy={proxy.endpoint}")
             wait_for(lambda: self.run_at(endpoint, "get --prefix /skydns-status/").count("#keep") == 2, "the markers")
             save("kept-host", self.run_at(endpoint, "get --prefix /skydns-status/"))
         proxy.log_path.unlink()

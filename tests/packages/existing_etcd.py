@@ -71,7 +71,7 @@ def check(debian, services, etcd, packages):
         for watcher in watchers:
             assert [watcher.stdout.readline() for _ in range(3)] == ["PUT\n", "/app/k\n", "two\n"]
         assert "permission denied" in shell("! etcdctl get /app/k", **application | {"ETCDCTL_USER": "other:pw"})
-        assert "user name is empty" in shell("! etcdctl get /app/k", ETCDCTL_ENDPOINTS=application["ETCDCTL_ENDPOINTS"])
+        assert "permission denied" in shell("! etcdctl get /app/k", ETCDCTL_ENDPOINTS=application["ETCDCTL_ENDPOINTS"])
         assert not re.search('"level":"(warn|error)"', proxy.log()), proxy.log()
         shell("unset ETCDCTL_CERT ETCDCTL_KEY; ! etcdctl get /app/k", **application | {"ETCDCTL_DIAL_TIMEOUT": "2s", "ETCDCTL_COMMAND_TIMEOUT": "2s"})
         assert metric("cache_serving") == 1

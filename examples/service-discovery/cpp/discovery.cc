@@ -89,7 +89,7 @@ int register_instance(const Channel& channel, const std::string& prefix, const s
 struct Instances {
   std::string name;
   std::string prefix;
-  std::set<std::string> keys = {};
+  std::set<std::string> keys;
   int64_t revision = 0;  // at which `keys` is complete; 0 if they have to be listed
 
   // The first key after those that begin with the prefix, which ends in a slash.
