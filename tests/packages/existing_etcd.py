@@ -77,3 +77,4 @@ def check(debian, services, etcd, packages):
         assert metric("cache_serving") == 1
         services.stop()
     shutil.rmtree(work)
+    shutil.rmtree(debian.root / "etc/gatehouse/tls")  # the user's own files, which a purge leaves
