@@ -182,7 +182,7 @@ def measure(fleet: Fleet, seconds: float, events: bool) -> Iterator[Figures]:
             yield crash(fleet, "All servers killed", fleet.servers)
     after = fleet.registrations()
     dropped = [key for key in before if after.get(key) != before[key] and "/s0/" not in key]  # s0 was drained
-    # A kept instance is registered anew without having left DNS.
+    # A kept instance is registered anew without having left DNS, so its fleet counts the services with an incomplete answer.
     yield {DROPPED: str(len(applications.incomplete) if fleet.keeps else len(dropped)), WRONG: f"{applications.sent - applications.good} of {applications.sent:,}"}
 
 
