@@ -12,7 +12,7 @@ END_TO_END: list[Accepted] = [
     *(Accepted(f"auth_changes/{case}", r"expired or revoked",
                "The test keeps the members away until its calls have failed. They now wait for 15 s, which outlasts its lease.")
       for case in ("test_permission_revoked_while_the_proxy_is_cut_off", "test_proxy_restarted_without_members_after_auth_enable")),
-    *(Accepted(f"mirrors_by_use/{case}", r"waited \d+ s for the (mirror|first)",
+    *(Accepted(f"mirrors_by_use/{case}", r"waited \d+ s for the (mirror|first)|KeyError: '/hot/'",
                "The test expects a mirror of the directory of the keys that it reads. Those keys are now mirrored singly.")
       for case in ("test_a_hot_range_is_held_stays_right_and_goes_when_idle", "test_the_least_used_one_has_to_make_room")),
     Accepted("references/test_pages_are_current", r"aws:kms:dsse|--keep-if-lost", "The old manual lacks the new flags."),
