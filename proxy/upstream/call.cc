@@ -213,7 +213,6 @@ void Call::answered() {
 
 // With TLS, etcd sends headers even before it refuses a token, so its headers are no answer yet.
 void Call::on_initial_metadata(const rpc::Metadata& metadata) {
-  if (endpoint_->history().id() != 0) answered();
   if (!std::exchange(headers_passed_, true)) handler_.on_initial_metadata(metadata);
 }
 
