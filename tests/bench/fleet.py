@@ -139,7 +139,7 @@ def rest(fleet: Fleet, seconds: float, idle_cores: float) -> Figures:
     rates = {method: (count - before.get(method, 0)) / seconds / size for method, count in fleet.requests().items()}
     print(", ".join(f"{method} {rate:.2f}" for method, rate in rates.items() if rate), file=sys.stderr)
     return {"At rest: requests per host and second": f"{sum(rates.values()):.2f}" if rates else "",
-            "At rest: servers' CPU per host, ms/s": f"{max(0, 1000 * (servers - idle_cores) / size):.2f}",
+            "At rest: servers' CPU per host, ms/s": f"{1000 * (servers - idle_cores) / size:.2f}",
             "At rest: a host's own CPU, ms/s": f"{1000 * hosts / size:.2f}",
             "Heap of the largest server, MB": f"{max(cluster.memory(each, 'RssAnon') for each in fleet.servers) / 1e6:.0f}",
             "Heap of a host, MB": f"{statistics.median(cluster.memory(each, 'RssAnon') for each in fleet.hosts) / 1e6:.1f}"}

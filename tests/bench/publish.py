@@ -131,7 +131,7 @@ def summary(results: Results) -> str:
         results.down((f"{FIXED_PUTS}, three members: CPU per put, µs", WRITES, FIXED_PUTS), 3),
         results.down(("The same: p99 latency, ms", WRITES, FIXED_PUTS), 2),
         results.rates(("Puts per second, one member, 256 in flight", ONE, "put", "16 x 16")),
-        results.down(("The same with etcd's `benchmark` tool, three members", ETCD_TOOL, TOOL_PUTS), 1),
+        results.down(("Puts per second with etcd's `benchmark` tool, three members, 1,000 clients", ETCD_TOOL, TOOL_PUTS), 1),
         *(results.across(each) for each in (FAILOVER, MEMORY[0]))])
 
 
@@ -161,7 +161,7 @@ def proxy_summary(results: Results) -> str:
     *dns, consul = results.down(("CPU per DNS query (A), µs", DNS, "A"), 2)
     return table(["Proxies", *proxies, "Consul"], [
         against_direct("Time as a multiple of a direct connection's, 20 ms from the members: median", statistics.median),
-        against_direct("The same in the worst workload", max),
+        against_direct("The same in the worst workload that the proxy supports", max),
         forwarded("Forwarded gets per second, one client", "Get, 1 × 1"),
         forwarded("Forwarded gets per second, 256 in flight", "Get, 16 × 16"),
         [*results.down(("Events per second to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"), 1), "", ""],
