@@ -1,4 +1,4 @@
-# What both engines share. Web tokens and --auto-tls certificates are made with mbed TLS in either build.
+# What both engines share. Either build uses mbed TLS for --auto-tls certificates and, apart from ECDSA, for web tokens.
 gatehouse_library(common_tls_shared COLD
   SOURCES certificate_writer.cc cipher_suites.cc context.cc credentials.cc error_text.cc faults.cc files.cc names.cc
           random.cc reloading_context.cc self_signed.cc session.cc trust.cc verifier.cc key_ring.cc web_signature.cc
@@ -16,10 +16,10 @@ function(gatehouse_tls_engine engine library)
 endfunction()
 
 if(MBEDTLS_HAS_THREADING)
-  gatehouse_tls_engine(mbedtls mbedtls certificates.cc config.cc der.cc revocation_list.cc session.cc)
+  gatehouse_tls_engine(mbedtls mbedtls certificates.cc config.cc der.cc ecdsa_key.cc revocation_list.cc session.cc)
 endif()
 if(TARGET PkgConfig::openssl)
-  gatehouse_tls_engine(openssl PkgConfig::openssl certificates.cc config.cc path.cc session.cc)
+  gatehouse_tls_engine(openssl PkgConfig::openssl certificates.cc config.cc ecdsa_key.cc path.cc session.cc)
 endif()
 if(NOT GATEHOUSE_TLS MATCHES "^(mbedtls|openssl)$" OR NOT TARGET common_tls_${GATEHOUSE_TLS})
   message(FATAL_ERROR "GATEHOUSE_TLS is \"${GATEHOUSE_TLS}\": use mbedtls, or openssl with libssl-dev installed")

@@ -1,4 +1,4 @@
-// What an engine implements, together with library.h, CertificateSet::create and
+// What an engine implements, together with library.h, ecdsa_key.h, CertificateSet::create and
 // Session::Impl::create. A program is linked with either mbedtls/ or openssl/. Private to
 // common/tls.
 #pragma once

@@ -1,6 +1,5 @@
 #include "common/tls/web_signature.h"
 
-#include <mbedtls/ecdsa.h>
 #include <mbedtls/md.h>
 #include <mbedtls/rsa.h>
 #include <nettle/eddsa.h>
@@ -13,6 +12,7 @@
 
 #include "common/base/mutex.h"
 #include "common/codec/base64.h"
+#include "common/tls/ecdsa_key.h"
 #include "common/tls/error_text.h"
 #include "common/tls/files.h"
 #include "common/tls/key_ring.h"
@@ -149,62 +149,29 @@ class Rsa final : public WebSignature {
   mutable Mutex verifier_mutex_;
 };
 
-using Number = Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;
-
-// A signature is two numbers of the curve's size, one after the other.
 class Ecdsa final : public WebSignature {
  public:
-  Ecdsa(std::unique_ptr<Keys> keys, Digest digest, size_t bits)
-      : keys_(std::move(keys)), digest_(digest), bits_(bits), size_((bits + 7) / 8) {
-    // The library fills a table of the curve at its first use, which only one thread may do.
-    for (const mbedtls_pk_context* key : {keys_->signer, keys_->verifier}) {
-      if (key == nullptr || !fits(key)) continue;
-      const std::string ones = std::string(size_ - 1, '\0') + '\1';
-      static_cast<void>(check(key, digest_.of("the first"), ones + ones));
-    }
-  }
+  // `key` is made from `keys`. It is null if the algorithm needs a curve of another size.
+  Ecdsa(std::unique_ptr<Keys> keys, std::unique_ptr<EcdsaKey> key, Digest digest)
+      : keys_(std::move(keys)), key_(std::move(key)), digest_(digest) {}
 
   bool can_sign() const override { return keys_->signer != nullptr; }
   Result<std::string> sign(std::string_view text) const override {
-    if (!fits(keys_->signer)) return Status(StatusCode::kUnknown, "key is invalid");
-    mbedtls_ecp_keypair* key = mbedtls_pk_ec(*keys_->signer);
-    const Hash hash = digest_.of(text);
-    Number r;
-    Number s;
-    std::string out(2 * size_, '\0');
-    unsigned char* to = reinterpret_cast<unsigned char*>(out.data());
-    int error = with_ec_parts(key, [&](auto* group, auto* secret, auto* /*point*/) {
-      return mbedtls_ecdsa_sign(group, r.get(), s.get(), secret, hash.data(), digest_.size,
-                                system_random, nullptr);
-    });
-    if (error == 0) error = mbedtls_mpi_write_binary(r.get(), to, size_);
-    if (error == 0) error = mbedtls_mpi_write_binary(s.get(), to + size_, size_);
-    if (error != 0) return invalid_argument("the key cannot sign: " + error_text(error));
-    return out;
+    if (!key_) return Status(StatusCode::kUnknown, "key is invalid");
+    return key_->sign(hash(text));
   }
   bool verify(std::string_view text, std::string_view signature) const override {
-    return signature.size() == 2 * size_ && fits(keys_->verifier) &&
-           check(keys_->verifier, digest_.of(text), signature);
+    return key_ && key_->verify(hash(text), signature);
   }
 
  private:
-  bool fits(const mbedtls_pk_context* key) const { return mbedtls_pk_get_bitlen(key) == bits_; }
-
-  bool check(const mbedtls_pk_context* with, const Hash& hash, std::string_view signature) const {
-    mbedtls_ecp_keypair* key = mbedtls_pk_ec(*with);
-    Number r;
-    Number s;
-    return mbedtls_mpi_read_binary(r.get(), octets(signature), size_) == 0 &&
-           mbedtls_mpi_read_binary(s.get(), octets(signature.substr(size_)), size_) == 0 &&
-           with_ec_parts(key, [&](auto* group, auto* /*secret*/, auto* point) {
-             return mbedtls_ecdsa_verify(group, hash.data(), digest_.size, point, r.get(), s.get());
-           }) == 0;
+  std::string hash(std::string_view text) const {
+    return text_of(digest_.of(text).data(), digest_.size);
   }
 
   const std::unique_ptr<Keys> keys_;
+  const std::unique_ptr<EcdsaKey> key_;
   const Digest digest_;
-  const size_t bits_;
-  const size_t size_;
 };
 
 // The TLS library has no Ed25519.
@@ -293,19 +260,29 @@ Result<std::unique_ptr<WebSignature>> open_rsa_or_ecdsa(std::string_view algorit
   if (!private_key_file.empty()) {
     GATEHOUSE_RETURN_IF_ERROR(parse_private(private_key_file, private_pem, *keys));
   }
+  const auto unusable = [&](const std::string& why) {
+    return public_key_file.empty() ? wrong_file(kPrivate, private_key_file, why)
+                                   : wrong_file(kPublic, public_key_file, why);
+  };
   const bool rsa = !algorithm.starts_with("ES");
   if (mbedtls_pk_can_do(keys->verifier, rsa ? MBEDTLS_PK_RSA : MBEDTLS_PK_ECKEY) == 0) {
-    const bool by_public = !public_key_file.empty();
-    return wrong_file(by_public ? kPublic : kPrivate,
-                      by_public ? public_key_file : private_key_file,
-                      "not a key for " + std::string(algorithm));
+    return unusable("not a key for " + std::string(algorithm));
   }
   if (rsa) {
     return std::unique_ptr<WebSignature>(
         std::make_unique<Rsa>(std::move(keys), digest, algorithm.starts_with("PS")));
   }
   const size_t bits = digest.size == 64 ? 521 : digest.size * 8;
-  return std::unique_ptr<WebSignature>(std::make_unique<Ecdsa>(std::move(keys), digest, bits));
+  std::unique_ptr<EcdsaKey> key;
+  if (mbedtls_pk_get_bitlen(keys->verifier) == bits) {
+    auto made = keys->signer != nullptr
+                    ? EcdsaKey::create(*keys->signer, EcdsaKey::Kind::kPrivate)
+                    : EcdsaKey::create(*keys->verifier, EcdsaKey::Kind::kPublic);
+    if (!made.ok()) return unusable(made.status().message());
+    key = *std::move(made);
+  }
+  return std::unique_ptr<WebSignature>(
+      std::make_unique<Ecdsa>(std::move(keys), std::move(key), digest));
 }
 
 std::optional<Digest> digest_of(std::string_view bits) {
