@@ -191,7 +191,7 @@ class Route {
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
   upstream::Target own_reads_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
-  net::TcpDialer instances_dialer_{loop_, {}};
+  net::TcpDialer instances_dialer_{loop_, {.timeout_ms = 60'000}};  // the probes time out earlier
   std::optional<kept::Host> kept_;
   std::unique_ptr<dns::Server> dns_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;

@@ -294,9 +294,9 @@ void KeptInstances::tick() {
   const uint64_t now = executor_.now_ms();
   std::vector<std::string> expired;
   for (auto& [key, suspect] : suspects_) {
-    if (suspect.held_until_ms != 0 && now + kTickMs > suspect.held_until_ms) {
+    if (!suspect.confirmed && suspect.held_until_ms != 0 && now + kTickMs > suspect.held_until_ms) {
       suspect.held_until_ms = 0;
-      if (!suspect.kept()) report_timer_.arm(0);
+      report_timer_.arm(0);
     }
     if (suspect.keep_ms == 0) continue;  // its record is still to be read
     if (now + kTickMs > suspect.since_ms + suspect.keep_ms) {

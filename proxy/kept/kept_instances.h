@@ -10,8 +10,8 @@
 //   first use of a name ──> marker found ──> served while its port accepts ─────────┘
 //                                            (marker gone, three failed probes, or time is up)
 //
-// A held instance is served until its marker has been read and its port probed. Without those
-// answers it may have been drained, so it is hidden once its own DNS TTL has passed.
+// A held instance is served until its marker has been read and its port probed. While the marker
+// is unread it may have been drained, so it is hidden once its own DNS TTL has passed.
 //
 // Thread: the executor's.
 #pragma once

@@ -12,11 +12,21 @@ class PortProbes::Probe : public std::enable_shared_from_this<Probe> {
 
   void dial() {
     ++owner_.running_;
-    timeout_.arm(kTimeoutMs);
+    timeout_.arm(kStepMs);
     dial_ = owner_.dialer_.dial(address_, [this](const auto& stream) { finish(stream.ok()); });
   }
 
  private:
+  // The timeout is counted in steps. A stall of this process then uses up only one of them, and
+  // does not fail all probes whose results are waiting to be read.
+  static constexpr uint64_t kStepMs = 250;
+
+  void on_step() {
+    waited_ms_ += kStepMs;
+    if (waited_ms_ >= kTimeoutMs) return finish(false);
+    timeout_.arm(kStepMs);
+  }
+
   void stop() {
     if (!dial_) return;
     dial_.reset();
@@ -35,7 +45,8 @@ class PortProbes::Probe : public std::enable_shared_from_this<Probe> {
   const std::string address_;
   const std::function<void(bool)> done_;
   std::unique_ptr<net::Dial> dial_;
-  env::Timer timeout_{owner_.executor_, [this] { finish(false); }};
+  uint64_t waited_ms_ = 0;
+  env::Timer timeout_{owner_.executor_, [this] { on_step(); }};
 };
 
 std::shared_ptr<PortProbes::Probe> PortProbes::start(std::string address,

@@ -115,6 +115,12 @@ class KeepIfLost : public ::testing::Test {
     ASSERT_EQ(pass(kTtlMs + 1000), kTtlMs + 1000);
     ASSERT_FALSE(registered());
   }
+  void see_expiry_and_lose_members() {
+    reader_link_.cut = true;
+    expire();
+    mirror_ = {};
+    ASSERT_TRUE(served());
+  }
   // The reader sees only the result of `change`, of the host's disappearance, and of the expiry.
   void expect_late_reader_to_drop(const std::function<void()>& change) {
     reader_link_.cut = true;
@@ -154,6 +160,21 @@ TEST_F(KeepIfLost, AnInstanceOutlastsItsLeaseWithoutAGap) {
   host_link_.cut = false;
   EXPECT_EQ(pass(2 * kKeepMs), 2 * kKeepMs);
   EXPECT_NE(registry_.serialize().find("gatehouse_proxy_kept_instances 0\n"), std::string::npos);
+}
+
+TEST_F(KeepIfLost, AMarkerThatIsReadJustInTimeLeavesTimeForTheProbe) {
+  network_.set_link("here", "10.0.0.1:80", {.delay_ms = 900});
+  see_expiry_and_lose_members();
+  EXPECT_EQ(pass(3500), 3500U);
+  reader_link_.cut = false;
+  EXPECT_EQ(pass(20'000), 20'000U);
+}
+
+TEST_F(KeepIfLost, AnUnansweredProbeEndsTheHold) {
+  network_.partition("here", "10.0.0.1:80");
+  see_expiry_and_lose_members();
+  reader_link_.cut = false;
+  EXPECT_LE(pass(60'000), kept::KeptInstances::kReadMs + kept::PortProbes::kTimeoutMs);
 }
 
 TEST_F(KeepIfLost, WithoutTheFieldNothingIsKept) {
@@ -358,6 +379,27 @@ TEST_F(KeepIfLost, RandomIncidents) {
     if (ms < kTtlMs + 5000 || host_link_.cut || reader_link_.cut) continue;
     ASSERT_EQ(served(), check_passes && !drained_) << "step " << i;
   }
+}
+
+TEST(PortProbes, AStallOfThisProcessFailsNoProbe) {
+  struct Manual final : net::Dialer {
+    std::unique_ptr<net::Dial> dial(const std::string&, Done done) override {
+      finish = std::move(done);
+      return std::make_unique<net::Dial>();
+    }
+    Done finish;
+  } dialer;
+  env::SimExecutor sim;
+  kept::PortProbes probes(sim, dialer);
+  std::optional<bool> result;
+  const auto probe = probes.start("a:1", [&](bool accepted) { result = accepted; });
+  sim.advance(1);
+  // An event loop runs its timers before it polls its sockets.
+  sim.skip(2 * kept::PortProbes::kTimeoutMs);
+  sim.run_until_idle();
+  ASSERT_EQ(result, std::nullopt);
+  dialer.finish(net::make_memory_pair(sim, sim).first);
+  EXPECT_EQ(result, true);
 }
 
 TEST(PortProbes, AreBoundedAndAllFinish) {
