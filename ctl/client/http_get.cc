@@ -1,5 +1,6 @@
 #include "ctl/client/http_get.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <future>
 #include <utility>
@@ -11,7 +12,7 @@
 namespace gatehouse::ctl {
 namespace {
 
-constexpr uint64_t kHttpTimeoutMs = 5'000;
+constexpr std::chrono::nanoseconds kMinHttpTimeout = std::chrono::seconds(5);
 
 struct HttpAsk {
   std::unique_ptr<net::TcpDialer> dialer;
@@ -26,10 +27,13 @@ Result<httpio::Response> http_get(const std::string& endpoint, const Credentials
 }
 
 Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
-                                  httpio::OneRequest::Content content) {
+                                  httpio::OneRequest::Content content,
+                                  std::chrono::nanoseconds timeout) {
+  const auto timeout_ms =
+      static_cast<uint64_t>(std::max(timeout, kMinHttpTimeout) / std::chrono::milliseconds(1));
   content.timeout_on_silence = true;
   net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
-  dialing.timeout_ms = kHttpTimeoutMs;
+  dialing.timeout_ms = timeout_ms;
   if (takes_tls(endpoint, tls)) {
     const auto context = make_tls_context(tls, "http/1.1");
     GATEHOUSE_RETURN_IF_ERROR(context.status());
@@ -43,7 +47,7 @@ Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials
   network_loop().post([&, answered] {
     ask.dialer = std::make_unique<net::TcpDialer>(network_loop(), dialing);
     ask.request = std::make_unique<httpio::OneRequest>(
-        network_loop(), *ask.dialer, endpoint, std::move(content), kHttpTimeoutMs,
+        network_loop(), *ask.dialer, endpoint, std::move(content), timeout_ms,
         [answered](Result<httpio::Response> response) {
           answered->set_value(std::move(response));
         });

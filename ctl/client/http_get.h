@@ -1,6 +1,7 @@
 // What members tell over HTTP/1.1 on their client port: metrics, versions, variables.
 #pragma once
 
+#include <chrono>
 #include <string>
 
 #include "common/base/result.h"
@@ -9,9 +10,11 @@
 
 namespace gatehouse::ctl {
 
-// Blocks, for five seconds at most. Unavailable names the endpoint.
+// Blocks until the server has been silent for five seconds, or for `timeout` if that is longer.
+// Unavailable names the endpoint.
 Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials& tls,
-                                  httpio::OneRequest::Content content);
+                                  httpio::OneRequest::Content content,
+                                  std::chrono::nanoseconds timeout = {});
 Result<httpio::Response> http_get(const std::string& endpoint, const Credentials& tls,
                                   const std::string& path);
 

@@ -59,12 +59,13 @@ Exit LocalProxy::send(httpio::OneRequest::Content request, JsonValue& answer) {
 Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answer) {
   const std::string& proxy = options_.endpoints.front();
   const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
-  Result<httpio::Response> response = http_ask(proxy, options_.tls, request);
+  Result<httpio::Response> response =
+      http_ask(proxy, options_.tls, request, options_.command_timeout);
   // A proxy that signs tokens for certificates needs a moment to learn of a change to the users.
   while (response.ok() && response->status != 200 && std::chrono::steady_clock::now() < deadline &&
          response->body.find(etcd::errors::kOldAuthRevision.text) != std::string::npos) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    response = http_ask(proxy, options_.tls, request);
+    response = http_ask(proxy, options_.tls, request, options_.command_timeout);
   }
   if (!response.ok()) return failed(response.status().with_context("--proxy"), kExitBadConnection);
   const Result<JsonValue> parsed = JsonValue::parse_object(response->body);

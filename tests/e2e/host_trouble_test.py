@@ -152,6 +152,8 @@ class OneHost(TroubleCase):
 
         class Busy(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
+                if len(pages) == 1:
+                    time.sleep(6)  # longer than the default timeout
                 page = pages.pop() if pages and "/debug/services" in self.path else {"items": [{"service": "web"}]}
                 self.send_response(200)
                 self.end_headers()
