@@ -35,6 +35,7 @@ LATEST_RELEASE = "tests/compatibility/previous_release programs"
 RELEASE_5D0C108 = "tests/compatibility/previous_release programs 5d0c108"  # the last one without histories and checksums
 RELEASE_A8ED771E = "tests/compatibility/previous_release programs a8ed771e"  # 0.2.0
 RELEASE_9324EE3B = "tests/compatibility/previous_release programs 9324ee3b"  # 0.3.0
+RELEASE_98E5B760 = "tests/compatibility/previous_release programs 98e5b760"  # 0.4.0
 
 STAGES = {
     "default": Stage("most unit tests, released data and the main tests of whole programs",
@@ -106,7 +107,7 @@ STAGES = {
     "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
                       packages=("chroot", "image"), needs=(ETCD_37,)),
     "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*|examples/zero-downtime",),
-                   packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B)),
+                   packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B, RELEASE_98E5B760)),
 }
 CI_STAGES = ("default", "lint", "heavy", "etcd", "proxy", "releases", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
