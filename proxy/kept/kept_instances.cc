@@ -13,7 +13,7 @@
 namespace gatehouse::kept {
 namespace {
 
-constexpr uint64_t kCallTimeoutMs = 5000;
+constexpr uint64_t kSearchTimeoutMs = 5000;
 constexpr uint64_t kTickMs = 500;
 constexpr int kMaxReads = 64;  // of a transaction; members take 128 by default
 
@@ -59,8 +59,8 @@ KeptInstances::KeptInstances(Host& host, IsLive is_live, std::function<void()> o
       executor_(host.executor_),
       is_live_(std::move(is_live)),
       on_change_(std::move(on_change)),
-      searcher_(executor_, host.members_, kCallTimeoutMs),
-      reader_(executor_, host.members_, kCallTimeoutMs),
+      searcher_(executor_, host.members_, kSearchTimeoutMs),
+      reader_(executor_, host.members_, kMaxHoldMs),
       report_timer_(executor_, [this] {
         host_.count_.set(static_cast<double>(host_.kept().size()));
         on_change_();
@@ -184,9 +184,11 @@ KeptInstances::Suspect* KeptInstances::add(std::string_view key) {
 
 void KeptInstances::on_deleted(std::string_view key, std::string_view value) {
   Suspect last{.since_ms = executor_.now_ms()};
-  const uint64_t ttl_s = is_used(key) ? set_record(last, value) : 0;
+  const uint32_t ttl_s = is_used(key) ? set_record(last, value) : 0;
   if (ttl_s == 0) return;
-  last.held_until_ms = last.since_ms + std::min(ttl_s * 1000, kMaxHoldMs);
+  static_assert(kReadMs == 1000, "each failed read stands for a second of the TTL");
+  last.reads_left = std::min(ttl_s, kMaxFailedReads);
+  last.probe_at_ms = last.since_ms + kReadMs;  // a drained instance is usually dropped by then
   if (Suspect* const suspect = add(key)) *suspect = std::move(last);
 }
 
@@ -251,7 +253,7 @@ void KeptInstances::read_markers(const std::string& after) {
   reader_.call(client::kTxn, request, [this, asked](const Status& status, const auto& markers) {
     failing_ = !status.ok();
     if (failing_) report_timer_.arm(0);
-    if (!status.ok() && !is_final(status)) return read_timer_.arm(kReadMs);
+    if (!status.ok() && !is_final(status)) return on_read_failed(status);
     if (!status.ok()) {
       LOG_WARN_LIMITED(host_.logger_, "cannot keep expired instances",
                        {"prefix", host_.keys_.statuses()}, {"error", status.message()});
@@ -268,6 +270,21 @@ void KeptInstances::read_markers(const std::string& after) {
   });
 }
 
+void KeptInstances::on_read_failed(const Status& why) {
+  for (auto& [key, suspect] : suspects_) {
+    if (suspect.confirmed || !suspect.held()) continue;
+    if (--suspect.reads_left == 0) end_hold(key, suspect, why.message());
+  }
+  read_timer_.arm(kReadMs);
+}
+
+void KeptInstances::end_hold(const std::string& key, Suspect& suspect, std::string_view why) {
+  LOG_WARN_LIMITED(host_.logger_, "cannot tell whether an instance has expired; hiding it",
+                   {"key", key}, {"error", why});
+  suspect.reads_left = 0;
+  report_timer_.arm(0);
+}
+
 void KeptInstances::on_marker(const std::string& key, const etcdserverpb::RangeResponse& marker) {
   if (marker.kvs().empty()) return drop(key, "it was removed, or keep-if-lost has passed");
   Suspect& suspect = suspects_.at(key);
@@ -277,7 +294,10 @@ void KeptInstances::on_marker(const std::string& key, const etcdserverpb::RangeR
   if (marker.kvs(0).lease() == 0 || set_record(suspect, marker.kvs(0).value()) == 0) {
     return drop(key, "its marker is invalid");
   }
-  if (suspect.address != known_address) suspect.held_until_ms = 0;
+  if (suspect.address != known_address) {
+    suspect.reads_left = 0;
+    suspect.accepting = false;
+  }
   suspect.confirmed = true;
   LOG_WARN_LIMITED(host_.logger_,
                    "the lease of an instance has expired; keeping it while its port accepts "
@@ -294,14 +314,14 @@ void KeptInstances::tick() {
   const uint64_t now = executor_.now_ms();
   std::vector<std::string> expired;
   for (auto& [key, suspect] : suspects_) {
-    if (!suspect.confirmed && suspect.held_until_ms != 0 && now + kTickMs > suspect.held_until_ms) {
-      suspect.held_until_ms = 0;
-      report_timer_.arm(0);
+    if (!suspect.confirmed && suspect.held() && now + kTickMs > suspect.since_ms + kMaxHoldMs) {
+      end_hold(key, suspect, "no member has answered in time");
     }
     if (suspect.keep_ms == 0) continue;  // its record is still to be read
     if (now + kTickMs > suspect.since_ms + suspect.keep_ms) {
       expired.push_back(key);
-    } else if (suspect.confirmed && !suspect.probe && now >= suspect.probe_at_ms) {
+    } else if ((suspect.confirmed || suspect.held()) && !suspect.probe &&
+               now >= suspect.probe_at_ms) {
       probe(key, suspect);
     }
   }

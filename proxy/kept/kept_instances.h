@@ -5,13 +5,14 @@
 // The host deletes the marker together with the record, so a marker without a record proves that
 // the record has expired, however late a reader looks.
 //
-//   record is deleted ──> held for a few seconds ── no marker ──────────────────> dropped
+//   record is deleted ──> held until it is read ─── no marker ──────────────────> dropped
 //                              │                                                    ^
 //   first use of a name ──> marker found ──> served while its port accepts ─────────┘
 //                                            (marker gone, three failed probes, or time is up)
 //
 // A held instance is served until its marker has been read and its port probed. While the marker
-// is unread it may have been drained, so it is hidden once its own DNS TTL has passed.
+// is unread it may have been drained, so it is hidden once reads have failed for its own DNS TTL.
+// A slow read is awaited for longer: leases expire in great numbers when members are overloaded.
 //
 // Thread: the executor's.
 #pragma once
@@ -69,7 +70,8 @@ class KeptInstances {
   static constexpr uint64_t kProbeMs = 5000;  // between probes of a port
   static constexpr int kMaxFailures = 3;      // the first one already hides the instance
   static constexpr size_t kMaxInstances = 2000;
-  static constexpr uint64_t kMaxHoldMs = 5000;
+  static constexpr uint32_t kMaxFailedReads = 5;  // of a held instance's marker
+  static constexpr uint64_t kMaxHoldMs = 30'000;
   // A name that nobody has used for this long is forgotten.
   static constexpr uint64_t kUsedMs = 3'600'000;
   static constexpr size_t kMaxNames = 10'000;
@@ -104,7 +106,8 @@ class KeptInstances {
   friend class Host;
 
   struct Suspect {
-    bool served() const { return failures == 0 && (held_until_ms != 0 || kept()); }
+    bool served() const { return failures == 0 && (held() || kept()); }
+    bool held() const { return reads_left != 0; }
     bool kept() const { return confirmed && accepting && failures == 0; }
     bool undecided() const { return !served() && failures == 0; }
 
@@ -112,10 +115,10 @@ class KeptInstances {
     std::string address;
     uint64_t since_ms = 0;
     uint64_t keep_ms = 0;
-    uint64_t held_until_ms = 0;  // 0: it is not held
-    bool confirmed = false;      // its marker has been read
-    bool accepting = false;      // it has accepted a probe
-    int failures = 0;            // consecutive
+    uint32_t reads_left = 0;  // that may fail before it is no longer held
+    bool confirmed = false;   // its marker has been read
+    bool accepting = false;   // it has accepted a probe
+    int failures = 0;         // of consecutive probes
     uint64_t probe_at_ms = 0;
     std::shared_ptr<PortProbes::Probe> probe;
   };
@@ -131,6 +134,8 @@ class KeptInstances {
   void search();
   void on_found(const etcdserverpb::TxnResponse& markers);
   void read_markers(const std::string& after);
+  void on_read_failed(const Status& why);
+  void end_hold(const std::string& key, Suspect& suspect, std::string_view why);
   void on_marker(const std::string& key, const etcdserverpb::RangeResponse& marker);
   void tick();
   void probe(const std::string& key, Suspect& suspect);

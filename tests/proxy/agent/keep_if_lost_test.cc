@@ -2,6 +2,7 @@
 // Either host can be cut off from the members.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <random>
@@ -21,16 +22,47 @@ namespace {
 class Link final : public rpc::CallTarget {
  public:
   Link(env::Executor& executor, rpc::CallTarget& members)
-      : members_(members), nowhere_(empty_, executor) {}
+      : executor_(executor), members_(members), nowhere_(empty_, executor) {}
 
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
                                          rpc::ClientHandler& handler) override {
+    if (!cut && delay_ms != 0) return std::make_unique<SlowCall>(*this, path, options, handler);
     return (cut ? nowhere_ : members_).start(path, options, handler);
   }
 
   bool cut = false;
+  uint64_t delay_ms = 0;  // of unary calls, as if the members were overloaded
 
  private:
+  class SlowCall final : public rpc::ClientCall {
+   public:
+    SlowCall(Link& link, std::string_view path, const rpc::CallOptions& options,
+             rpc::ClientHandler& handler)
+        : timer_(link.executor_, [this, &link, path = std::string(path), options, &handler] {
+            if (link.delay_ms > options.max_silence_ms) {
+              return handler.on_finish({Status(StatusCode::kDeadlineExceeded, "too slow")});
+            }
+            call_ = link.members_.start(path, options, handler);
+            call_->send(request_);
+            call_->half_close();
+          }) {
+      timer_.arm(std::min(link.delay_ms, options.max_silence_ms));
+    }
+
+    void send(std::string_view message) override { request_ = message; }
+    bool can_send() const override { return true; }
+    void half_close() override {}
+    void want_message() override {
+      if (call_) call_->want_message();
+    }
+
+   private:
+    std::string request_;
+    std::unique_ptr<rpc::ClientCall> call_;
+    env::Timer timer_;
+  };
+
+  env::Executor& executor_;
   rpc::CallTarget& members_;
   rpc::Server empty_;
   rpc::LocalTarget nowhere_;
@@ -175,6 +207,38 @@ TEST_F(KeepIfLost, AnUnansweredProbeEndsTheHold) {
   see_expiry_and_lose_members();
   reader_link_.cut = false;
   EXPECT_LE(pass(60'000), kept::KeptInstances::kReadMs + kept::PortProbes::kTimeoutMs);
+}
+
+TEST_F(KeepIfLost, OverloadedMembersLeaveNoGap) {
+  reader_link_.delay_ms = 20'000;
+  expire();
+  EXPECT_EQ(pass(60'000), 60'000U);
+}
+
+TEST_F(KeepIfLost, AFailedReadBeforeASlowOneLeavesNoGap) {
+  see_expiry_and_lose_members();
+  reader_link_.delay_ms = 20'000;
+  reader_link_.cut = false;
+  EXPECT_EQ(pass(60'000), 60'000U);
+}
+
+TEST_F(KeepIfLost, ADeadHostLeavesInTimeWhileTheMembersAreOverloaded) {
+  reader_link_.delay_ms = 20'000;
+  host_.reset();
+  network_.partition("here", "10.0.0.1:80");
+  EXPECT_LE(pass(60'000), 20'000U);
+}
+
+TEST_F(KeepIfLost, ADrainAppliesWhenOverloadedMembersAnswer) {
+  reader_link_.delay_ms = 8000;
+  set_drained(true);
+  EXPECT_LE(pass(60'000), 8000U);
+}
+
+TEST_F(KeepIfLost, ADrainAppliesIfTheMembersNeverAnswer) {
+  reader_link_.delay_ms = UINT64_MAX;
+  set_drained(true);
+  EXPECT_LE(pass(kKeepMs), kept::KeptInstances::kMaxHoldMs);
 }
 
 TEST_F(KeepIfLost, WithoutTheFieldNothingIsKept) {
