@@ -48,9 +48,9 @@ def tear_log(data_dir, random_):
     return kind
 
 
-def one_round(number, member, client, random_):
+def one_round(number, member, client, random_, may_kill_at_start):
     member.spawn()
-    if random_.random() < 0.1:  # killed while it starts: it must start all the same the next time
+    if random_.random() < 0.1 and may_kill_at_start:  # killed while it starts: it must start all the same the next time
         time.sleep(random_.uniform(0, 0.1))
         member.kill()
         what = "killed at its start"
@@ -86,7 +86,9 @@ def main():
         with support.Client(options, member.endpoint) as client:
             try:
                 while rounds < options.rounds and time.monotonic() - began < options.seconds:
-                    acknowledged += one_round(rounds, member, client, random_)
+                    # If etcd 3.4 is killed during its very first start, its log may name no voter, and it never serves.
+                    may_kill_at_start = rounds > 0 or options.member != support.cluster.ETCD_34
+                    acknowledged += one_round(rounds, member, client, random_, may_kill_at_start)
                     rounds += 1
                 member.spawn()
                 print(f"at last: {client.ask('check')}")

@@ -316,9 +316,9 @@ def maintenance(pair):
 def mirror(pair):
     pair("put", "m/1", "one")
     pair("put", "m/2", "two")
-    # Onto the same cluster, which shows as well.
-    pair.hold("make-mirror", "--prefix=m/", "--dest-prefix=copy/", "{endpoint}", until=lambda output: pair.mirrored(),
-              meanwhile=lambda: pair("put", "m/3", "three"))
+    # Our tool copies existing keys in batches. With one key in each, both clusters reach the same revision, which later parts compare.
+    pair.hold("make-mirror", "--prefix=m/", "--dest-prefix=copy/", "--max-txn-ops=1", "{endpoint}",
+              until=lambda output: pair.mirrored(), meanwhile=lambda: pair("put", "m/3", "three"))
     pair("get", "copy/", "--prefix")
 
 
