@@ -97,7 +97,12 @@ bool Endpoint::in_same_term(const Call& call) const {
 }
 
 bool Endpoint::should_stay(const Call& call) const {
-  if (!(call.is_write() || call.waits_for_lock()) || has_wrong_data()) return false;
+  if (has_wrong_data()) return false;
+  if (!call.is_write() && !call.waits_for_lock()) {
+    // Overloaded members lag in turn. Moving a read that has no attempt left would only fail it.
+    const size_t attempts = std::min(Upstream::kMaxAttempts, upstream_.endpoints_.size());
+    return !call.kind_.stream && !call.first_part_us_ && call.tried_.size() + 1 >= attempts;
+  }
   if (call.first_part_us_) {
     const uint64_t waited_ms = (executor_.now_us() - call.progress_us_) / 1000;
     if (call.paused_ || waited_ms < LagMonitor::kLagMs) return true;

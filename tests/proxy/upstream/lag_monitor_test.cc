@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
+#include <string>
 
 #include "proxy/upstream/endpoint.h"
 #include "tests/proxy/upstream/cluster.h"
@@ -259,6 +261,22 @@ TEST_F(ImpairedMember, KeepsItsCallsWhenAllAreSlow) {
   cluster.rig.sim.advance(5000);
   EXPECT_EQ(ended(streams), 0);
   for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
+}
+
+TEST_F(ImpairedMember, KeepsAReadThatTheOthersHaveLaggedOnToo) {
+  Recorder read;
+  cluster.unary(read, kRead, answering_after(7000));
+  std::set<std::string> tried;
+  for (int turn = 0; turn < 3; ++turn) {
+    for (const std::string& member : kMembers) {
+      if (cluster.started(member) > 0 && tried.insert(member).second) cluster.failing = {member};
+    }
+    cluster.rig.sim.advance(2500);
+  }
+  EXPECT_EQ(tried.size(), 3U);
+  EXPECT_FALSE(read.finished());
+  cluster.rig.sim.advance(7000);
+  EXPECT_EQ(read.status(), "OK");
 }
 
 TEST_F(ImpairedMember, IsNotBlamedForAnUploadThatHasJustEnded) {
