@@ -5,7 +5,7 @@
 // The host deletes the marker together with the record, so a marker without a record proves that
 // the record has expired, however late a reader looks.
 //
-//   record is deleted ──> held until it is read ─── no marker ──────────────────> dropped
+//   record is deleted ──> held, up to kMaxHoldMs ── no marker ──────────────────> dropped
 //                              │                                                    ^
 //   first use of a name ──> marker found ──> served while its port accepts ─────────┘
 //                                            (marker gone, three failed probes, or time is up)
