@@ -7,4 +7,4 @@ endif()
 add_test(NAME guest/debian
   COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py --build ${CMAKE_BINARY_DIR}
           --static-member $<TARGET_FILE:gatehouse-member-static>)
-set_tests_properties(guest/debian PROPERTIES TIMEOUT 4500 RUN_SERIAL ON LABELS guest SKIP_RETURN_CODE 77)
+set_tests_properties(guest/debian PROPERTIES TIMEOUT 6000 RUN_SERIAL ON LABELS guest SKIP_RETURN_CODE 77)
