@@ -136,13 +136,13 @@ def summary(results: Results) -> str:
 
 
 def caching_figures(results: Results, set_up: str, load: str, proxy: str) -> list[str]:
-    """The share from memory or the number of watchers, then the members' calls, stream messages and CPU time per second."""
+    """The share from memory or the number of watchers, then the members' calls and CPU time per second."""
     rows = results.rows(CACHING, set_up, load, proxy)
     if not rows:
-        return [MISSING] * 4
-    saved, calls, received, sent, cpu = rows[0]
+        return [MISSING] * 3
+    saved, calls, _, _, cpu = rows[0]
     all_calls = sum(float(rate) for rate in re.findall(r"\d+\.\d+", calls))
-    return [saved, f"{all_calls:.1f}", f"{float(received) + float(sent):.1f}", cpu]
+    return [saved, f"{all_calls:.1f}", cpu]
 
 
 def proxy_summary(results: Results) -> str:
@@ -173,7 +173,7 @@ def proxy_summary(results: Results) -> str:
 def caching(results: Results) -> str:
     def row(set_up: str, load: str) -> list[str]:
         columns = zip(*(caching_figures(results, set_up, load, proxy) for proxy in CACHING_PROXIES))
-        saved, calls, _, cpu = (" / ".join(filter(None, column)) for column in columns)
+        saved, calls, cpu = (" / ".join(filter(None, column)) for column in columns)
         return [f"{set_up}, {load}", saved, calls, cpu]
 
     return table(["Load", "% from memory, or watchers on members", "Calls/s", "CPU, ms/s"],

@@ -73,10 +73,10 @@ class RecordTest(unittest.TestCase):
         self.assertIn("CPU per put, µs | 150 (100–300) | 1,000 (900–2,000) |", summary)
         self.assertIn("p99 latency, ms | 1.50 (1.00–3.00) | 10.0 (9.00–20.0) |", summary)
 
-    def test_calls_and_messages_of_a_caching_run_are_summed(self) -> None:
+    def test_calls_of_a_caching_run_are_summed(self) -> None:
         results = publish.Results(f"## {publish.CACHING}\n| plain | reads | gatehouse | 99 | Put 5.0, Range 1.5 | 1.0 | 2.5 | 13.5 |\n"
                                   "| plain | reads | etcd | 100 | none | 0.0 | 0.0 | 12.7 |\n")
-        self.assertEqual(publish.caching_figures(results, "plain", "reads", "gatehouse"), ["99", "6.5", "3.5", "13.5"])
+        self.assertEqual(publish.caching_figures(results, "plain", "reads", "gatehouse"), ["99", "6.5", "13.5"])
         self.assertIn("cached reads per second | 6.5 | 0.0 |", publish.proxy_summary(results))
 
     def test_only_the_outputs_may_be_uncommitted(self) -> None:
