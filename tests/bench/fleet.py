@@ -132,14 +132,14 @@ def start(fleet: Fleet) -> Figures:
             "All hosts start: servers' CPU, s": f"{cpu_s(fleet.servers) - used:.1f}"}
 
 
-def rest(fleet: Fleet, seconds: float, idle_cores: float) -> Figures:
+def rest(fleet: Fleet, seconds: float) -> Figures:
     time.sleep(2 * QUERY_INTERVAL_S)
     size, before = len(fleet.hosts), fleet.requests()
     servers, hosts = cores(seconds, fleet.servers, fleet.hosts)
     rates = {method: (count - before.get(method, 0)) / seconds / size for method, count in fleet.requests().items()}
     print(", ".join(f"{method} {rate:.2f}" for method, rate in rates.items() if rate), file=sys.stderr)
     return {"At rest: requests per host and second": f"{sum(rates.values()):.2f}" if rates else "",
-            "At rest: servers' CPU per host, ms/s": f"{1000 * (servers - idle_cores) / size:.2f}",
+            "At rest: servers' CPU, ms/s": f"{1000 * servers:.0f}",
             "At rest: a host's own CPU, ms/s": f"{1000 * hosts / size:.2f}",
             "Heap of the largest server, MB": f"{max(cluster.memory(each, 'RssAnon') for each in fleet.servers) / 1e6:.0f}",
             "Heap of a host, MB": f"{statistics.median(cluster.memory(each, 'RssAnon') for each in fleet.hosts) / 1e6:.1f}"}
@@ -170,12 +170,13 @@ def crash(fleet: Fleet, title: str, victims: list[cluster.Daemon]) -> Figures:
 
 
 def measure(fleet: Fleet, seconds: float, events: bool) -> Iterator[Figures]:
-    time.sleep(2)
+    time.sleep(seconds / 3)  # excludes the servers' startup
     (idle_cores,) = cores(seconds / 3, fleet.servers)
+    yield {"Without hosts: servers' CPU, ms/s": f"{1000 * idle_cores:.0f}"}
     yield start(fleet)
     before = fleet.registrations()
     with contextlib.closing(Applications(fleet)) as applications:
-        yield rest(fleet, seconds, idle_cores)
+        yield rest(fleet, seconds)
         if events:
             yield deploy(fleet)
             yield crash(fleet, "Leader killed", [fleet.leader()])

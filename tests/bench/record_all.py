@@ -19,7 +19,7 @@ PARTS = {
     "kubernetes": ("kubernetes.py --rounds 3 --seconds 10", "--rate 50"),
     "member": ("member.py --starts 3 --rounds 1 --seconds 2 --only '^put, 1|linearizable, 1|REST|range|events|large'",
                "--starts 1 --many 1000"),
-    "cluster": ("three_members.py --rounds 3 --seconds 2 --times 5 --only 'put, 64|linearizable, 16|failover'", "--times 1"),
+    "cluster": ("three_members.py --rounds 3 --seconds 2 --times 30 --only 'put, 64|linearizable, 16|failover'", "--times 1"),
     "etcd-tool": ("etcd_benchmark.py --rounds 3 --scale 0.2", "--scale 0.01"),
     "proxy": ("proxy_get.py --rounds 3 --seconds 2", ""),
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
