@@ -40,6 +40,15 @@ bool is_always_logged(std::string_view path) {
          path == "/etcdserverpb.Lease/LeaseGrant" || path == "/etcdserverpb.Lease/LeaseRevoke";
 }
 
+// The unary reads that etcd's Go client retries after Unavailable. These are fewer than the
+// repeatable RPCs: it does not retry a login, for example.
+bool go_client_retries(std::string_view path) {
+  const etcd::Rpc* const rpc = etcd::find_rpc(path);
+  const auto reads = {"Range",  "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status",  "Hash",
+                      "HashKV", "UserGet",         "UserList",    "RoleGet",    "RoleList"};
+  return rpc != nullptr && std::ranges::count(reads, rpc->name()) != 0;
+}
+
 }  // namespace
 
 Call::Held::Held(Call& call)
@@ -47,7 +56,7 @@ Call::Held::Held(Call& call)
       entry(list.insert(list.end(), &call)),
       timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {
   if (!call.options_.wait_for_ready || !call.options_.deadline_ms) return;
-  if (call.kind_.stream || call.is_write()) return;
+  if (call.kind_.stream || !go_client_retries(call.path_)) return;
   if (!rpc::find(call.options_.metadata, "client-api-version"))
     return;  // only etcd's client sends it
   const uint64_t deadline_ms = *call.options_.deadline_ms;

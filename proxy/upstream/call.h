@@ -30,8 +30,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // bounds the number and the size of held calls: one that finds no room does not wait.
   static constexpr size_t kHeldBytes = 2048;
 
-  // A held read of etcd's Go client fails with a quarter of its time left, or this much. That client
-  // then retries it, at another proxy if it has one.
+  // A held read that etcd's Go client retries fails with a quarter of its time left, or this much,
+  // so that the client can use another proxy if it has one.
   static constexpr uint64_t kRetryMarginMs = 1000;
 
   // As Upstream::start().

@@ -117,6 +117,22 @@ TEST_F(DuringAnOutage, AReadFailsInTimeForAnotherProxy) {
   EXPECT_EQ(write.code(), StatusCode::kUnavailable);
 }
 
+TEST_F(DuringAnOutage, WhatTheGoClientDoesNotRetryWaitsUntilItsDeadline) {
+  for (const std::string_view path :
+       {"/etcdserverpb.Auth/Authenticate", "/etcdserverpb.Auth/AuthStatus",
+        "/v3electionpb.Election/Leader"}) {
+    stop_member();
+    const Recorder& call = unary(
+        *proxied, path, "",
+        {.metadata = {{"client-api-version", "3.7"}}, .deadline_ms = rig.sim.now_ms() + 5000});
+    rig.sim.advance(4900);
+    EXPECT_FALSE(call.finished()) << path << ": " << call.status();
+    rig.sim.advance(200);
+    EXPECT_EQ(call.code(), StatusCode::kDeadlineExceeded) << path;
+    start_member();
+  }
+}
+
 TEST_F(DuringAnOutage, ASlowResumptionNeitherEndsNorMirrorsAWatch) {
   const Recorder& watcher = stream(*proxied, client::kWatch.path, {watch("w")}, leader);
   rig.sim.advance(1000);
