@@ -58,7 +58,6 @@ RECOVERY = [
     *MEMORY,
     ("Time from that restart to the first read, s", ONE, "restart to the first linearizable answer, s"),
     FAILOVER,
-    ("Leader killed: longest time to the next write, s", THREE, "at worst, s"),
 ]
 TLS_COSTS = [
     ("Handshake", TLS, "handshake"),
