@@ -28,6 +28,13 @@ size_t window_for_distance(const http::ClientStream& stream) {
   return std::min(stream.round_trip_ms(), kMaxWindowMs) * kWindowBytesPerMs;
 }
 
+// In this time, even the narrowest window lets more than kPartWindowBytes pass. The constant allows
+// for a busy server.
+uint64_t burst_ms(const http::ClientStream& stream) {
+  constexpr uint64_t kMaxRoundTripMs = 10'000;
+  return 3 * std::min(stream.round_trip_ms(), kMaxRoundTripMs) + 50;
+}
+
 // A message that is received whole is copied on its way to the client.
 size_t max_message_bytes(const CallOptions& options, bool accepts_parts) {
   return std::min(options.max_receive_bytes,
@@ -290,6 +297,12 @@ void HttpCall::pump(std::string_view bytes) {
   gone_ = nullptr;
   if (stream_ != nullptr && credit > 0) {
     stream_->consumed(credit);
+    // Only a burst widens a stream's window. On a slow link, a wide one gains nothing, and its
+    // contents occupy the link for seconds after the stream has been canceled.
+    if (window_bytes_ == 0 && !bulk() && progress_ms_ - measured_ms_ > burst_ms(*stream_)) {
+      measured_ms_ = progress_ms_;
+      consumed_bytes_ = 0;
+    }
     consumed_bytes_ += credit;
     if (window_bytes_ == 0) {
       if (consumed_bytes_ > (bulk() ? kPartBytes : kPartWindowBytes)) widen_window();

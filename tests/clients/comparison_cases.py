@@ -33,6 +33,7 @@ FIXED = {
     "broken-list": Case("list", 1000, peer_ms=20, megabits=2, fault="restart", users="yes"),
     "C3-huge-siblings": Case("huge-siblings", 3),
     "C3-busy-siblings": Case("busy-siblings", 3),
+    "busy-siblings-slow-link": Case("busy-siblings", 3, delay_ms=20, megabits=2, members="etcd-3.7"),
     "C6-progress": Case("watch-quiet"),
     "C7-read-after-event": Case("get-after-event", endpoints="leader", users="yes"),
 }

@@ -82,6 +82,30 @@ TEST_F(Transfer, FillsALongLink) {
   EXPECT_LT(finish(start("List", "1600 32768")), 12 * kRoundTripMs);
 }
 
+TEST_F(Transfer, AStreamOnASlowLinkHasLittleInFlight) {
+  connect(4 * kSlow);
+  testing::Recorder& list = start("List", "100000 32768");
+  rig.sim.advance(100 * kRoundTripMs);
+  ASSERT_GT(list.bytes, kMiB / 2);
+  list.reading = false;
+  rig.sim.advance(500 * kRoundTripMs);
+  EXPECT_LT(host.state.listed * 32768 - list.bytes, kMiB);
+}
+
+TEST_F(Transfer, FillsALongLinkAfterASlowStart) {
+  connect(kFast);
+  testing::Recorder& list = start("List", "1600 32768");
+  list.reading = false;
+  for (int i = 0; i < 10; ++i) {
+    rig.sim.advance(10 * kRoundTripMs);
+    list.call->want_message();
+  }
+  ASSERT_LT(list.bytes, kMiB);
+  list.reading = true;
+  list.call->want_message();
+  EXPECT_LT(finish(list), 12 * kRoundTripMs);
+}
+
 TEST_F(Transfer, StreamsThatPauseAtFullSpeedHoldABoundedAmount) {
   constexpr size_t kStreams = 4;
   client_memory::configure(client_memory::bounds_for(256 * kMiB, 0));
