@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
-"""Across two five-second outages of all members, kube-apiserver must fail no more requests behind a proxy than directly.
+"""Across two five-second outages of all members and three slow fsyncs of the leader, kube-apiserver must fail no more requests
+behind a proxy than directly.
 
 Two API servers share the members, each with its own key prefix. Both receive the same requests at a fixed rate.
 """
@@ -16,7 +17,7 @@ import subprocess
 import time
 
 from tests.clients import support
-from tests.clients.outages import Restart, Unreachable
+from tests.clients.outages import Restart, Unreachable, stall
 from tests.clients.remote_cluster import RemoteCluster, Route
 from tests.lib import cluster, etcd_rest
 from tests.packages.containers import tool_directory
@@ -25,6 +26,7 @@ TOKEN = "made-up-token"
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 REQUESTS_PER_OUTAGE = 100
 INTERVAL_S = 0.15
+FSYNC_S = 1.6
 START_TIMEOUT_S = 180
 
 
@@ -109,6 +111,12 @@ def run(options: argparse.Namespace, directory: pathlib.Path, stack: contextlib.
             load = thread.submit(send_requests, servers)
             outage.recover()
             load.result()
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        load = thread.submit(send_requests, servers)
+        for _ in range(3):
+            time.sleep(FSYNC_S)
+            stall(remote, "leader-fsync", FSYNC_S)
+        load.result()
     for server in servers:
         print(f"{server.name}: {len(server.failures)} of {server.requests} requests failed")
         for error, times in collections.Counter(server.failures).most_common(5):

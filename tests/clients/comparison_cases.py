@@ -6,14 +6,15 @@ import random
 import typing
 from collections.abc import Iterator, Sequence
 
-from tests.clients.outages import OUTAGES
+from tests.clients.outages import OUTAGES, STALLS
 from tests.clients.workloads import WORKLOADS, Case
 from tests.lib import cluster
 
 DELAYS_MS = (0, 20, 100)
+STALL_MS = range(500, 12_001, 100)
 # A follower of etcd dials its leader for each renewal. With a thousand leases, a direct client times out on two busy cores.
 LEASES_AT_ETCD = 200
-CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES),
+CHOICES = {"workload": tuple(WORKLOADS), "keys": ("together", "scattered"), "fault": ("none", *OUTAGES, *STALLS),
            "users": ("no", "yes", "jwt"), "members": cluster.KINDS, "endpoints": ("all", "followers", "leader")}
 
 # Each of these has found a fault.
@@ -36,6 +37,11 @@ FIXED = {
     "busy-siblings-slow-link": Case("busy-siblings", 3, delay_ms=20, megabits=2, members="etcd-3.7"),
     "C6-progress": Case("watch-quiet"),
     "C7-read-after-event": Case("get-after-event", endpoints="leader", users="yes"),
+    "late-unlock": Case("mutex", 24, 6, fault="leader-loss", stall_ms=2500),
+    "late-rest-put": Case("rest-repeated-put", 12, 12, fault="leader-frozen", stall_ms=3000),
+    "abandoned-put": Case("impatient-put", 12, fault="leader-loss", stall_ms=5000),
+    "slow-fsync": Case("repeated-put", 12, fault="leader-fsync", stall_ms=2000),
+    "defragmenting-leader": Case("repeated-put", 12, fault="leader-defrag", stall_ms=4000, members=cluster.ETCD_37),
 }
 
 
@@ -68,7 +74,7 @@ def comparable(case: Case) -> bool:
     if crowded and case.workload in ("watch", "watch-leader") and case.delay_ms and case.fault != "none":
         return False
     # A member refuses a watch that requires a leader if it happens to resume during the election.
-    return not (case.workload == "watch-leader" and case.fault.endswith("-lost"))
+    return not (case.workload == "watch-leader" and case.fault.endswith(("-lost", "-frozen", "-fsync", "-defrag")))
 
 
 def deck(chance: random.Random, cards: Sequence[typing.Any]) -> Iterator[typing.Any]:
@@ -85,8 +91,13 @@ def draw(seed: int, count: int) -> list[Case]:
         "keys": CHOICES["keys"], "fault": CHOICES["fault"], "users": ("no", *CHOICES["users"])}
     decks = {name: deck(chance, cards) for name, cards in conditions.items()}
 
+    def deal(plain: Case) -> Case:
+        case = dataclasses.replace(plain, **{name: next(cards) for name, cards in decks.items()})
+        return dataclasses.replace(case, stall_ms=chance.choice(STALL_MS) if case.fault in STALLS else 0,
+                                   members=cluster.ETCD_37 if case.fault.endswith("-defrag") else case.members)
+
     def with_conditions(plain: Case) -> Case:
-        while not comparable(case := dataclasses.replace(plain, **{name: next(cards) for name, cards in decks.items()})):
+        while not comparable(case := deal(plain)):
             pass
         if case.members != cluster.OURS and (case.workload == "lease" or "keep-alive" in case.workload):
             return dataclasses.replace(case, items=min(case.items, LEASES_AT_ETCD))

@@ -12,11 +12,11 @@ import pathlib
 import random
 import shutil
 import time
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 
-from tests.clients import comparison_cases, support
+from tests.clients import comparison_cases, outages, support
 from tests.clients.comparison_cases import FIXED
-from tests.clients.outages import OUTAGES
 from tests.clients.remote_cluster import RemoteCluster
 from tests.clients.workloads import DEADLINE_S, WORKLOADS, Case, Problem, Run
 from tests.lib import cluster
@@ -31,7 +31,7 @@ def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, sta
     kind = options.member if case.members == cluster.OURS else case.members
     flags = list(WORKLOADS[case.workload].member_flags)
     # On a busy machine, an election that no fault has caused would fail writes by chance.
-    if case.fault in ("none", "reset", "unreachable"):
+    if case.fault in ("none", "reset", "unreachable", "leader-loss", "follower-loss"):
         flags.append("--election-timeout=3000")
     if case.members != cluster.OURS:
         flags.append("--log-level=error")  # etcd logs every slow request, which makes it slower still
@@ -50,6 +50,25 @@ def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, sta
     return remote
 
 
+def interrupt(case: Case, remote: RemoteCluster, runs: list[Run], on_start: Callable[[], None]) -> None:
+    outage = outages.OUTAGES[case.fault](remote)
+    for run in runs:
+        run.hold()
+    outage.inject()
+    for run in runs:
+        run.release()
+    on_start()
+    outage.recover()
+
+
+def stall(case: Case, remote: RemoteCluster, runs: list[Run], on_start: Callable[[], None]) -> None:
+    for run in runs:
+        run.stall()
+    outages.stall(remote, case.fault, case.stall_ms / 1000, on_start)
+    for run in runs:
+        run.resume()
+
+
 def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[list[Problem]]:
     """Makes passes before, across, during and after the fault. Returns the problems on each route."""
     drivers = [remote.driver(route.name) for route in remote.routes]
@@ -61,23 +80,22 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
             stuck.add(run)
         return seconds
 
-    with ThreadPoolExecutor() as threads:
+    with ThreadPoolExecutor(2 * len(remote.routes)) as threads:
         runs = list(threads.map(lambda route, driver: Run(case, remote, route, driver, f"/{route.name}/"), remote.routes, drivers))
         for _ in range(2):
             pass_s = min(threads.map(make_pass, runs))
             time.sleep(MIRROR_START_S)
         if case.fault != "none":
-            outage = OUTAGES[case.fault](remote)
             across = [threads.submit(make_pass, run) for run in runs]
+            during: list[Future[float]] = []
+
+            def start_passes() -> None:
+                during.extend(threads.submit(lambda run, earlier: earlier.result() + make_pass(run), *each)
+                              for each in zip(runs, across, strict=True))
             time.sleep(chance.uniform(0, pass_s / 2))
-            for run in runs:
-                run.hold()
-            outage.inject()
-            for run in runs:
-                run.release()
-            during = threads.map(lambda run, earlier: earlier.result() + make_pass(run), runs, across)
-            outage.recover()
-            list(during)
+            (stall if case.fault in outages.STALLS else interrupt)(case, remote, runs, start_passes)
+            for each in during:
+                each.result()
         if WORKLOADS[case.workload].keeps_leases:
             time.sleep(case.ttl_s + 1)  # a lease that is no longer renewed expires
         list(threads.map(make_pass, runs))
@@ -89,11 +107,13 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
 
 def judge(case: Case, direct: list[Problem], proxied: list[Problem], sent: list[int]) -> str:
     shared = {(problem.kind, problem.operation) for problem in direct}
+    if WORKLOADS[case.workload].flawless and proxied:
+        return "FAILED (the proxied client must succeed)"
     if any((problem.kind, problem.operation) not in shared for problem in proxied):
         return "FAILED (worse behind the proxy)"
     if direct and case.fault == "none":
         return "FAILED (without a fault, the direct client must succeed)"
-    if not direct and sent[1] > BYTES_FACTOR * sent[0] + SPARE_BYTES:
+    if not direct and not WORKLOADS[case.workload].endless and sent[1] > BYTES_FACTOR * sent[0] + SPARE_BYTES:
         return "FAILED (the members sent more for the proxy)"
     return "no worse" if proxied else "ok"
 

@@ -1,10 +1,11 @@
 """A network link to some servers on loopback, with a delay and a rate that all its connections share.
 
 Unlike lib/relay.py, it keeps any number of messages in flight, and it can refuse and reset connections. Unlike
-network/slow_link.py, it needs no privileges, but it does not model packet loss or TCP's congestion control.
+network/slow_link.py, it needs no privileges, but it does not model TCP's timers or congestion control.
 """
 
-from collections.abc import Iterable
+import contextlib
+from collections.abc import Iterable, Iterator
 
 from tests.clients.drivers import Driver
 from tests.lib import cluster
@@ -32,6 +33,13 @@ class Link:
     def refuse(self, server: str) -> None:
         """Resets the connections, and refuses new ones until open()."""
         self._driver.call(self.entrances[server], "link-refuse").result()
+
+    @contextlib.contextmanager
+    def dropping(self, server: str) -> Iterator[None]:
+        """Within it, all packets are lost. What they carried arrives afterward, unless its sender has reset the connection."""
+        self._driver.call(self.entrances[server], "link-drop").result()
+        yield
+        self._driver.call(self.entrances[server], "link-deliver").result()
 
     def bytes_carried(self, server: str) -> int:
         """From that server."""

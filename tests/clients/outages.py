@@ -1,11 +1,14 @@
 """Faults of a RemoteCluster, which hit all its routes at once."""
 
+import contextlib
 import functools
 import socket
 import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from tests.clients.remote_cluster import RemoteCluster
-from tests.lib import cluster
+from tests.lib import cluster, stalled_calls
 
 AWAY_S = 5
 # A write that is sent before its sender has seen the reset of the connection is still in flight at the fault.
@@ -93,3 +96,52 @@ class Restart(Unreachable):
 
 
 OUTAGES = {"reset": Reset, "member-lost": MemberLost, "leader-lost": LeaderLost, "unreachable": Unreachable, "restart": Restart}
+
+
+@contextlib.contextmanager
+def stalled_fsync(_: RemoteCluster, member: cluster.Member) -> Iterator[None]:
+    with stalled_calls.stalled(member, stalled_calls.SYNC):
+        yield
+
+
+@contextlib.contextmanager
+def frozen(_: RemoteCluster, member: cluster.Member) -> Iterator[None]:
+    member.pause()
+    yield
+    member.resume()
+
+
+@contextlib.contextmanager
+def lost_packets(remote: RemoteCluster, member: cluster.Member) -> Iterator[None]:
+    """Between the clients' hosts and the member."""
+    with contextlib.ExitStack() as losses:
+        for route in remote.routes:
+            losses.enter_context(route.link.dropping(member.endpoint))
+        yield
+
+
+@contextlib.contextmanager
+def defragmenting(remote: RemoteCluster, member: cluster.Member) -> Iterator[None]:
+    """etcd holds its database's locks until it has renamed the copy, so delaying that step stands in for a large database."""
+    with ThreadPoolExecutor(1) as thread, stalled_calls.stalled(member, stalled_calls.RENAME):
+        command = thread.submit(remote.defragment, member)
+        cluster.wait_for(lambda: command.done() or any(member.data_dir.glob("member/snap/db.tmp*")), "the defragmentation")
+        yield
+    command.result()
+
+
+# These close no connection, so a client that keeps waiting gets an answer from a member.
+STALLS: dict[str, Callable[[RemoteCluster, cluster.Member], contextlib.AbstractContextManager[None]]] = {
+    f"{role}-{name}": stall for role in ("leader", "follower")
+    for name, stall in (("fsync", stalled_fsync), ("frozen", frozen), ("loss", lost_packets), ("defrag", defragmenting))}
+
+
+def stall(remote: RemoteCluster, name: str, seconds: float, on_start: Callable[[], object] = lambda: None) -> None:
+    """Runs one of STALLS, and returns once the cluster has recovered."""
+    leader = remote.leader()
+    victim = leader if name.startswith("leader") else next(member for member in remote.members if member is not leader)
+    with STALLS[name](remote, victim):
+        on_start()
+        time.sleep(seconds)
+    remote.wait_until_healthy()
+    time.sleep(NOTICE_S)

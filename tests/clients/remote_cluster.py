@@ -33,6 +33,7 @@ class RemoteCluster:
     def __init__(self, kind: str, directory: pathlib.Path, stack: contextlib.ExitStack, flags: Sequence[str] = ()) -> None:
         self._directory, self._stack = directory, stack
         self.routes: list[Route] = []
+        self._has_users = False
         # clientv3 logs in for every stream, so the default cost of a password would dominate the run.
         self.members = cluster.EtcdCluster(3, directory, ["--bcrypt-cost=4", *flags], kind=kind).create()
         self.peer_link = Link(self.driver("peer-link"), [member.peer_url.removeprefix("http://") for member in self.members])
@@ -65,7 +66,12 @@ class RemoteCluster:
         permission = {"permType": "READWRITE", "key": b64("/"), "range_end": b64("0")}
         post(leader, "/v3/auth/role/grant", {"name": "app", "perm": permission})
         post(leader, "/v3/auth/enable", {})
+        self._has_users = True
         self.wait_until_healthy()
+
+    def defragment(self, member: cluster.Member) -> None:
+        login = ["--user", f"root:{PASSWORD}"] if self._has_users else []
+        cluster.ctl(member, "--command-timeout=60s", *login, "defrag", timeout_s=70)
 
     def route(self, name: str, delay_ms: int = 0, megabits: int = 0, members: Sequence[cluster.Member] = ()) -> Route:
         """Adds a direct route to the given members, or to all."""

@@ -22,6 +22,8 @@ class Workload:
     keeps_leases: bool = False  # from the first pass on
     keeps_watches: bool = False  # one per item, which clientv3 creates and resumes at one per round trip
     member_flags: tuple[str, ...] = ()
+    endless: bool = False  # it writes all the time, so the routes do unequal amounts of work
+    flawless: bool = False  # the proxied client must see no problem, although a direct one does
 
 
 WORKLOADS = {
@@ -48,6 +50,10 @@ WORKLOADS = {
     "election": Workload(),
     "rest": Workload(((1, 1), (1000, 200))),
     "rest-keep-alive": Workload(((1, 1), (1000, 200)), keeps_leases=True),
+    "repeated-put": Workload(((12, 1), (24, 6)), endless=True),
+    "rest-repeated-put": Workload(((12, 12),), endless=True),
+    "mutex": Workload(((12, 1), (24, 6)), endless=True),
+    "impatient-put": Workload((), endless=True, flawless=True),
     "watch-rewritten": Workload(()),
     "watch-quiet": Workload((), member_flags=("--watch-progress-notify-interval=1s",)),
     "get-after-event": Workload(()),
@@ -65,7 +71,8 @@ class Case:
     delay_ms: int = 0  # to the members
     peer_ms: int = 0  # between them
     megabits: int = 0  # to the members; 0 is unlimited
-    fault: str = "none"  # or one of outages.OUTAGES
+    fault: str = "none"  # or one of outages.OUTAGES or outages.STALLS
+    stall_ms: int = 0  # how long one of the latter lasts
     users: str = "no"  # or "yes", with simple tokens, or "jwt"
     members: str = "ours"  # or another of cluster.KINDS
     endpoints: str = "all"  # or "followers" or "leader"
@@ -110,11 +117,19 @@ class Run:
         return self._call("pass")
 
     def hold(self) -> None:
-        """Announces a fault. The writes and raw streams that are in flight may fail, and new ones wait for release()."""
+        """Announces a fault. Writes and raw streams in flight may fail if their connection closes or a member answers with an
+        error. New ones wait for release()."""
         self._call("hold")
 
     def release(self) -> None:
         self._call("release")
+
+    def stall(self) -> None:
+        """The same errors are allowed until resume(), and new calls do not wait."""
+        self._call("stall")
+
+    def resume(self) -> None:
+        self._call("resume")
 
     def problems(self) -> list[Problem]:
         return sorted(Problem(*row) for row in self._call("problems"))

@@ -3,13 +3,12 @@
 virtual time (tests/proxy/upstream/lag_monitor_test.cc); here the pauses are printed.
 impaired_members_test.py [--proxy PROGRAM] [TEST]"""
 
-import shutil
 import sys
 import time
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, stalled_calls
 from tests.lib.cluster import wait_for
 from tests.lib.go_cases import needs_go
 
@@ -68,16 +67,6 @@ class Impaired:
     def metric(proxy, name, **labels):
         return support.total(support.metrics(proxy.port), f"gatehouse_proxy_{name}", **labels)
 
-    def hang_disk(self, member):
-        """With strace, because etcd makes its system calls without the C library."""
-        if not shutil.which("strace"):
-            self.skipTest("install strace")
-        tracer = self.daemon("strace", "-f", "-p", member.process.pid, "-o", "/dev/null", "-e", "trace=fsync,fdatasync",
-                             "-e", "inject=fsync,fdatasync:delay_enter=300s", name="strace")
-        wait_for(lambda: "attached" in tracer.log() or not tracer.alive(), "strace")
-        if not tracer.alive():
-            self.skipTest("strace may not attach; see kernel.yama.ptrace_scope")
-
     def check_hung_disk(self, member):
         client = self.client(self.fed_by(member))
         lease = client.grant(30)
@@ -97,7 +86,7 @@ class Impaired:
             except grpc.RpcError:
                 return None
         renew()
-        self.hang_disk(member)
+        self.enterContext(stalled_calls.stalled(member, stalled_calls.SYNC))
         began = time.monotonic()
         for key in ("/first", "/k", "/m/k"):
             wait_for(lambda key=key: put(key), "a write", PATIENCE_S)

@@ -45,19 +45,22 @@ func (d *direction) transmit(size int) time.Time {
 	return sent.Add(delay)
 }
 
-func (d *direction) carry(from, to *net.TCPConn, count *atomic.Int64) {
+// carry delivers nothing while loss is locked. As with TCP, the bytes arrive afterward unless their sender has reset the connection.
+func (d *direction) carry(from, to *net.TCPConn, count *atomic.Int64, loss *sync.RWMutex) {
 	type chunk struct {
 		data    []byte
 		err     error
 		arrival time.Time
 	}
 	chunks := make(chan *chunk, chunksInFlight)
+	var reset atomic.Bool
 	go func() {
 		defer close(chunks)
 		buffer := make([]byte, chunkBytes)
 		for {
 			size, err := from.Read(buffer)
 			count.Add(int64(size))
+			reset.Store(err != nil && err != io.EOF)
 			chunks <- &chunk{bytes.Clone(buffer[:size]), err, d.transmit(size)}
 			if err != nil {
 				return
@@ -66,14 +69,25 @@ func (d *direction) carry(from, to *net.TCPConn, count *atomic.Int64) {
 	}()
 	for next := range chunks {
 		time.Sleep(time.Until(next.arrival))
+		lost := awaitDelivery(loss)
 		if next.err == io.EOF {
 			to.CloseWrite()
-		} else if next.err != nil {
+		} else if next.err != nil || (lost && reset.Load()) {
 			abort(to)
 		} else if _, err := to.Write(next.data); err != nil {
 			abort(from)
 		}
 	}
+}
+
+// awaitDelivery returns whether it had to wait.
+func awaitDelivery(loss *sync.RWMutex) bool {
+	lost := !loss.TryRLock()
+	if lost {
+		loss.RLock()
+	}
+	loss.RUnlock()
+	return lost
 }
 
 func abort(connection *net.TCPConn) {
@@ -87,6 +101,7 @@ type relay struct {
 	listener    net.Listener // nil while connections are refused
 	connections map[*net.TCPConn]bool
 	bytes       atomic.Int64 // that the server has sent
+	loss        sync.RWMutex // locked while packets are lost
 }
 
 var (
@@ -133,6 +148,7 @@ func (r *relay) serve(client *net.TCPConn, target string) {
 		client.Close()
 	}()
 	// TCP's handshake takes a round trip.
+	awaitDelivery(&r.loss)
 	time.Sleep(time.Until(outbound.transmit(0)))
 	time.Sleep(time.Until(inbound.transmit(0)))
 	server, err := net.Dial("tcp", target)
@@ -141,8 +157,8 @@ func (r *relay) serve(client *net.TCPConn, target string) {
 	}
 	defer server.Close()
 	var requests sync.WaitGroup
-	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), new(atomic.Int64)) })
-	inbound.carry(server.(*net.TCPConn), client, &r.bytes)
+	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), new(atomic.Int64), &r.loss) })
+	inbound.carry(server.(*net.TCPConn), client, &r.bytes, &r.loss)
 	requests.Wait()
 }
 
@@ -167,6 +183,10 @@ func controlLink(r request) (any, error) {
 		return true, relayAt(r.Endpoint).open(r.Endpoint, r.Target)
 	case "link-reset", "link-refuse":
 		relayAt(r.Endpoint).reset(r.Op == "link-refuse")
+	case "link-drop":
+		relayAt(r.Endpoint).loss.Lock()
+	case "link-deliver":
+		relayAt(r.Endpoint).loss.Unlock()
 	case "link-bytes":
 		return relayAt(r.Endpoint).bytes.Load(), nil
 	default:

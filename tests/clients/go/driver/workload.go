@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,8 @@ var (
 	smallValue = strings.Repeat("v", 64)
 	// Calls that bypass clientv3 wait for a connection, as its own do.
 	waitForReady = grpc.WaitForReady(true)
+	// A member's own answer, or the end of the connection. Any other error is someone's decision to stop waiting.
+	unavoidable = regexp.MustCompile(`etcdserver: |connection reset|EOF|broken pipe|closed|closing`)
 )
 
 // Each function prepares its workload and returns one pass over the items.
@@ -46,6 +49,7 @@ var workloads = map[string]func(*run) func(){
 	"watch-replay": replayedWatches, "watched-get": watchedGets, "huge-siblings": hugeSiblings, "busy-siblings": busySiblings,
 	"watch-rewritten": rewrittenWatches, "watch-quiet": quietWatches, "get-after-event": getsAfterEvents,
 	"lock": locks, "election": elections, "rest": restCalls, "rest-keep-alive": restKeepAlives,
+	"repeated-put": repeatedPuts, "impatient-put": impatientPuts, "rest-repeated-put": repeatedRestPuts, "mutex": mutexes,
 }
 
 type settings struct {
@@ -67,8 +71,9 @@ type run struct {
 	pass    func()
 	passes  int // completed so far
 
-	gate   sync.RWMutex // locked while a fault is injected
-	faults atomic.Int64
+	gate    sync.RWMutex // locked while a fault that closes connections is injected
+	faults  atomic.Int64
+	stalled atomic.Bool // a member is stalled, or the cluster has yet to recover from that
 
 	mutex    sync.Mutex
 	problems map[problem]int
@@ -147,16 +152,24 @@ func retried[T any](r *run, operation string, call func(context.Context) (T, err
 	return response, err == nil
 }
 
-// once makes a call that no client repeats: a write or a raw stream. If it is in flight at a fault, it may fail, but not hang.
-func once[T any](r *run, operation string, call func(context.Context) (T, error)) (T, bool) {
+// beginWrite waits until a write may start. The function that it returns tells whether a fault excuses that write's error.
+func (r *run) beginWrite() (excuses func(error) bool) {
 	r.gate.RLock()
-	faults := r.faults.Load()
-	r.gate.RUnlock()
+	defer r.gate.RUnlock()
+	faults, stalled := r.faults.Load(), r.stalled.Load()
+	return func(err error) bool {
+		return (stalled || r.faults.Load() != faults) && unavoidable.MatchString(err.Error())
+	}
+}
+
+// once makes a call that no client repeats: a write or a raw stream.
+func once[T any](r *run, operation string, call func(context.Context) (T, error)) (T, bool) {
+	excuses := r.beginWrite()
 	expiry := time.Now().Add(r.deadline())
 	ctx, cancel := context.WithDeadline(r.ctx, expiry)
 	defer cancel()
 	response, err := call(ctx)
-	if err != nil && (r.faults.Load() == faults || time.Now().After(expiry)) {
+	if err != nil && (!excuses(err) || time.Now().After(expiry)) {
 		r.report(failedCall, operation, err.Error())
 	}
 	return response, err == nil
@@ -259,6 +272,11 @@ func controlWorkload(command request) (any, error) {
 		r.faults.Add(1)
 	case "workload-release":
 		r.gate.Unlock()
+	case "workload-stall":
+		r.stalled.Store(true)
+		r.faults.Add(1)
+	case "workload-resume":
+		r.stalled.Store(false)
 	case "workload-stop":
 		r.stop()
 	case "workload-problems":

@@ -15,6 +15,7 @@ import (
 type restResponse struct {
 	ID, Token string
 	Kvs       []struct{ Value []byte }
+	PrevKv    struct{ Value []byte } `json:"prev_kv"`
 	Result    struct{ TTL string }
 	Error     any
 }
@@ -73,6 +74,11 @@ func (c *restClient) sendAsUser(ctx context.Context, path string, body object) (
 	return c.send(ctx, path, body)
 }
 
+func (c *restClient) failOver() {
+	c.endpoint++
+	c.token = ""
+}
+
 // post must succeed at once until there has been a fault. REST calls do not wait for a member, so from then on the client
 // tries the next endpoint, with a new login, until its deadline.
 func (c *restClient) post(path string, body object) (restResponse, bool) {
@@ -82,8 +88,7 @@ func (c *restClient) post(path string, body object) (restResponse, bool) {
 			if err == nil || ctx.Err() != nil || c.run.faults.Load() == 0 {
 				return response, err
 			}
-			c.endpoint++
-			c.token = ""
+			c.failOver()
 			time.Sleep(retryWait)
 		}
 	})
