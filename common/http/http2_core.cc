@@ -132,10 +132,13 @@ void Http2Core::take_bytes(std::string& out, size_t budget) {
       }
       if (queued_.empty() && !can_resume_held()) break;
     }
+    const bool had_goaway = goaway_submitted_;
     settle();
     output_bytes_ += out.size();
     out_ = nullptr;
     inside_ = false;
+    // This output has reset the last stream of a draining connection, and nothing else may follow.
+    if (goaway_submitted_ != had_goaway) wake();
   }
   out.append(goodbye_);
   goodbye_.clear();

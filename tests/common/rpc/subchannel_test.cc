@@ -446,6 +446,20 @@ TEST(Subchannel, DrainLetsCallsFinishAndGoesIdle) {
   EXPECT_EQ(states.log, Log({"connecting", "ready", "idle"}));
 }
 
+TEST(Subchannel, ADrainingConnectionClosesWhenItsLastCallIsCanceled) {
+  Rig rig;
+  rig.host("server:1");
+  auto subchannel = rig.subchannel("server:1");
+  Recorder recorder;
+  rig.begin(*subchannel, recorder, "/test.Echo/Chat");
+  rig.sim.run_until_idle();
+  subchannel->drain();
+  rig.sim.run_until_idle();
+  recorder.call.reset();
+  rig.sim.run_until_idle();
+  EXPECT_EQ(subchannel->connections(), 0U);
+}
+
 TEST(Subchannel, AnAttemptThatDrainCancelsIsNoFailure) {
   for (const bool connect_first : {false, true}) {
     SCOPED_TRACE(connect_first);
