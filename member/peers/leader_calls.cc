@@ -18,6 +18,9 @@ constexpr size_t kMaxCalls = 4096;
 // As many connections as etcd keeps to a peer.
 constexpr int kMaxAttempts = 1024;
 constexpr size_t kMinDials = 16;
+// Beyond this many connections, another is opened only if the queue would take longer than this.
+constexpr size_t kFewConnections = 3;
+constexpr uint64_t kQueueUs = 100'000;
 
 size_t attempts_allowed() {
   const loop::DescriptorCeilings ceilings = loop::descriptor_ceilings();
@@ -68,14 +71,22 @@ bool LeaderCalls::has_idle_connection(uint64_t member_id) const {
                              [this](const std::string& url) { return pool_.has_idle(url); });
 }
 
-// A burst must not open a connection for each call. On a fast network, the first few connections
-// serve it before many more are ready; on a slow one, their number grows until it suffices.
+// A burst must not open a connection for each call: one TLS handshake can cost more than hundreds of
+// calls. On a fast network a few connections serve it; on a slow one, their number grows as needed.
 bool LeaderCalls::may_attempt() const {
   if (attempts_ >= max_attempts_) return false;
   const uint64_t leader = progress_.leader;
-  const auto dials = dialing_.find(leader);
-  return dials == dialing_.end() || dials->second < std::max(kMinDials, attempts_ / 4) ||
-         has_idle_connection(leader);
+  const auto found = in_flight_.find(leader);
+  if (found == in_flight_.end() || has_idle_connection(leader)) return true;
+  const auto [attempts, dials] = found->second;
+  const bool needed =
+      attempts < kFewConnections || queued_.size() * exchange_us_ > attempts * kQueueUs;
+  return needed && dials < std::max(kMinDials, attempts / 4);
+}
+
+// The estimate rises in steps, so that one call that waited behind a handshake opens no more.
+void LeaderCalls::note_exchange(uint64_t took_us) {
+  exchange_us_ = std::min(took_us, 3 * exchange_us_ + 100);
 }
 
 void LeaderCalls::attempt(Call& call) {
@@ -94,15 +105,20 @@ void LeaderCalls::attempt(Call& call) {
   call.question.to = {cluster_.id(), leader, cluster_.history_claim(leader)};
   ++attempts_;
   const bool dials = !has_idle_connection(leader);
-  if (dials) ++dialing_[leader];
+  ++in_flight_[leader].attempts;
+  if (dials) ++in_flight_[leader].dials;
+  auto on_fetched = [this, &call, leader, dials,
+                     began_us = executor_.now_us()](Result<transport::Fetched> fetched) {
+    --attempts_;
+    if (dials) --in_flight_.at(leader).dials;
+    if (--in_flight_.at(leader).attempts == 0) in_flight_.erase(leader);
+    if (fetched.ok() && !dials) note_exchange(executor_.now_us() - began_us);
+    start_queued();
+    if (!fetched.ok()) return again(call);
+    finish(call, std::move(fetched));
+  };
   call.fetch = transport::fetch(executor_, pool_, member->peer_urls, call.question, options,
-                                [this, &call, leader, dials](Result<transport::Fetched> fetched) {
-                                  --attempts_;
-                                  if (dials && --dialing_.at(leader) == 0) dialing_.erase(leader);
-                                  start_queued();
-                                  if (!fetched.ok()) return again(call);
-                                  finish(call, std::move(fetched));
-                                });
+                                std::move(on_fetched));
 }
 
 void LeaderCalls::start_queued() {

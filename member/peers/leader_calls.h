@@ -40,6 +40,7 @@ class LeaderCalls {
   bool has_idle_connection(uint64_t member_id) const;
   bool may_attempt() const;
   void attempt(Call& call);
+  void note_exchange(uint64_t took_us);
   void again(Call& call);
   void start_queued();
   void finish(Call& call, Result<transport::Fetched> result);
@@ -52,7 +53,12 @@ class LeaderCalls {
   // Each attempt takes a descriptor here and at the leader, out of the range for peers.
   const size_t max_attempts_;
   size_t attempts_ = 0;
-  std::map<uint64_t, size_t> dialing_;  // attempts that had to open a connection, by leader
+  struct InFlight {
+    size_t attempts = 0;
+    size_t dials = 0;  // attempts that had to open a connection
+  };
+  std::map<uint64_t, InFlight> in_flight_;  // by leader
+  uint64_t exchange_us_ = 0;                // how long an attempt takes on an open connection
   std::deque<Call*> queued_;
 };
 

@@ -2,16 +2,18 @@
 """Leases live at the leader; every member renews them and tells of them."""
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
 import subprocess
 import sys
+import tempfile
 
 from tests.cluster import support
 from tests.cluster.support import Case, etcdctl
-from tests.lib.cluster import wait_for
-from tests.lib.etcd_rest import Rest, b64
+from tests.lib.cluster import OURS, EtcdCluster, command, wait_for
+from tests.lib.etcd_rest import Rest, b64, post, request
 
 
 def slow_log(member):
@@ -48,6 +50,29 @@ class Leases(Case):
             self.assertIn("already expired", self.ctl(member, "lease", "timetolive", "abc"))
             code, out, err = etcdctl(member, "lease", "keep-alive", "--once", "abc")
             self.assertIn("not found", out + err)
+
+    def test_a_burst_of_renewals_opens_few_connections_to_the_leader(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cert, key = directory / "peer.crt", directory / "peer.key"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:4096", "-nodes", "-subj", "/O=peers", "-out", cert, "-keyout", key,
+                        "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+        members = EtcdCluster(3, directory, [f"--peer-cert-file={cert}", f"--peer-key-file={key}", f"--peer-trusted-ca-file={cert}",
+                                             "--peer-client-cert-auth"], kind=OURS).create()
+        self.addCleanup(members.stop)
+        for member, peer in itertools.product(members, members):
+            member.argv = [word.replace(peer.peer_url, peer.peer_url.replace("http", "https")) for word in member.argv]
+        members.start()
+        leader, follower = members.leader(), members.followers()[0]
+        leases = range(1, 101)
+        for lease in leases:
+            post(leader, "/v3/lease/grant", {"ID": lease, "TTL": 60})
+
+        def connections():
+            return command("ss", "-Htn", "state", "established", f"dport = :{leader.peer_url.rpartition(':')[2]}").stdout.count("\n")
+        before = connections()
+        renewals = request(follower, "POST", "/v3/lease/keepalive", "".join(json.dumps({"ID": lease}) for lease in leases))
+        self.assertEqual(renewals.data.count(b'"TTL":"60"'), len(leases))
+        self.assertLessEqual(connections() - before, 8)
 
     def test_what_was_acknowledged_is_known_to_all_at_once(self):
         """The leader, whom the others ask, applies what its own disk has: with a slow one it is behind the others."""
