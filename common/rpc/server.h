@@ -98,6 +98,7 @@ class ServerHandler {
   // What the client is told when the deadline passes. Its own clock may be a moment behind, and
   // etcd's Go client takes a DeadlineExceeded that comes before that moment for one to try again
   // after, whatever the call: a call that may have changed something answers something else.
+  // Such an answer is delayed, so that a client with a timer of its own never sees it.
   virtual Status too_late() const {
     return Status(StatusCode::kDeadlineExceeded, "context deadline exceeded");
   }

@@ -339,12 +339,15 @@ void ServerStreamCall::on_turn_end() {
 }
 
 void ServerStreamCall::deadline_passed() {
-  // grpc-go reports a truncated message as Internal, so let the client's own timer fire first.
+  // If the client would report anything but DeadlineExceeded, let its own timer fire first. grpc-go
+  // reports a truncated message as Internal.
   constexpr uint64_t kGraceMs = 500;
-  if (inside_message_ && executor_.now_ms() < *deadline_ms_ + kGraceMs) {
+  const Status status = handler_->too_late();
+  const bool other_code = inside_message_ || status.code() != StatusCode::kDeadlineExceeded;
+  if (other_code && executor_.now_ms() < *deadline_ms_ + kGraceMs) {
     return deadline_timer_->arm(kGraceMs);
   }
-  fail(handler_->too_late());
+  fail(status);
 }
 
 void ServerStreamCall::fail(const Status& status) {

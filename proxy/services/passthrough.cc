@@ -108,6 +108,7 @@ class Passthrough final : public rpc::ServerHandler {
     }
     void on_finish(const rpc::CallResult& result) override {
       if (self.relay_) return self.relay_->on_finish(result);
+      if (self.route_.changes && failed_at_deadline(call, result.status)) return;
       const bool late = result.status.code() == StatusCode::kDeadlineExceeded;
       call.finish(late ? self.too_late() : result.status, result.trailing);
     }
@@ -140,6 +141,10 @@ class Passthrough final : public rpc::ServerHandler {
 }  // namespace
 
 Status timed_out() { return etcd::errors::kTimedOut.status(); }
+
+bool failed_at_deadline(rpc::ServerCall& client, const Status& status) {
+  return !status.ok() && client.executor().now_ms() >= client.deadline_ms().value_or(UINT64_MAX);
+}
 
 void add_passthrough(rpc::Server& server, upstream::Upstream& upstream, const Rpc& rpc,
                      UpstreamLimits limits, Transform transform, Observer observer) {

@@ -15,7 +15,7 @@ namespace gatehouse::services {
 
 // What is sent to and taken from members, --max-send-bytes and --max-recv-bytes.
 struct UpstreamLimits {
-  size_t max_send_bytes = 1572864;
+  size_t max_send_bytes = size_t{10} << 20;
   size_t max_receive_bytes = 2147483647;
 };
 
@@ -38,6 +38,9 @@ rpc::Server::HandlerFactory passthrough_factory(upstream::Upstream& upstream, co
 
 // A member's words for a call of which nobody knows whether it was carried out.
 Status timed_out();
+// Whether a write has failed only once its client's deadline had passed. The handler must then leave
+// the answer to the server; see rpc::ServerHandler::too_late().
+bool failed_at_deadline(rpc::ServerCall& client, const Status& status);
 
 // The options of a call that goes on to a member: the client's metadata and deadline. Only
 // the calls of gRPC clients wait during an outage.

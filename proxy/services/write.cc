@@ -89,6 +89,7 @@ class Write final : public rpc::ServerHandler {
  private:
   void on_answer(const MemberCall::Answer& answer) {
     const rpc::CallResult& result = answer.result;
+    if (failed_at_deadline(call_, result.status)) return;
     if (result.status.code() == StatusCode::kDeadlineExceeded) return call_.finish(timed_out());
     if (!answer.initial.empty()) call_.send_initial_metadata(answer.initial);
     if (result.status.ok()) {

@@ -466,7 +466,9 @@ TEST_F(ServerTest, AHandlerWordsItsOwnDeadline) {
   probe_.late = unavailable("perhaps it was done");
   stream_.head.headers.add("grpc-timeout", "100m");
   start();
-  sim_.advance(100);
+  sim_.advance(599);
+  EXPECT_FALSE(stream_.ended) << "the client's own timer comes first";
+  sim_.advance(1);
   EXPECT_EQ(stream_.grpc_status(), "14");
   EXPECT_EQ(stream_.grpc_message(), "perhaps it was done");
   EXPECT_EQ(probe_.log.back(), "cancel Unavailable: perhaps it was done");
