@@ -125,6 +125,7 @@ MemberWatches::Watched& MemberWatches::add(Watched watched) {
 void MemberWatches::attach(Watched& watched, const Attachment& attachment) {
   watched.attachment = attachment;
   watched.reported = true;
+  watched.cluster_id = header_.cluster_id;
   accepted_[attachment.member_id] = &watched;
 }
 
@@ -146,9 +147,13 @@ void MemberWatches::create(const WatchCreate& request) {
 }
 
 void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next,
-                              uint64_t history_id) {
+                              uint64_t history_id, uint64_t cluster_id) {
   open();
-  resume(add({.id = id, .request = request, .next = next, .history_id = history_id}));
+  resume(add({.id = id,
+              .request = request,
+              .next = next,
+              .history_id = history_id,
+              .cluster_id = cluster_id}));
 }
 
 void MemberWatches::cancel(int64_t id) {
@@ -317,6 +322,7 @@ void MemberWatches::follow_history(Watched& watched) const {
   const uint64_t former = std::exchange(watched.history_id, history_.id);
   if (former == 0 || former == history_.id) return;
   watched.diverged = watched.diverged || watched.next - 1 > inherited_revision(history_, former);
+  watched.cluster_id = 0;  // a restore may change it
 }
 
 void MemberWatches::on_resumed(const Creation& creation, int64_t requested_id,
@@ -329,7 +335,9 @@ void MemberWatches::on_resumed(const Creation& creation, int64_t requested_id,
   }
   if (head.canceled) return end(id, as_end_of(response, id));
   Watched& watched = watchers_.at(id);
-  if (!watched.diverged) return attach(watched, creation.watched.attachment);
+  if (!watched.diverged && !etcd::histories_differ(watched.cluster_id, header_.cluster_id)) {
+    return attach(watched, creation.watched.attachment);
+  }
   call_->send(encode_cancel(head.watch_id));
   end(id, as_history_change(response, id));
 }
@@ -347,8 +355,10 @@ void MemberWatches::end(int64_t id, std::string_view response) {
 void MemberWatches::finish(const rpc::CallResult& result, std::string_view last_response) {
   // The client would resume these by itself, at revisions that now have other events.
   std::vector<std::pair<int64_t, std::string>> ends;
+  const uint64_t cluster_id = mirror::header_of(last_response).cluster_id;
   for (const auto& [id, watched] : watchers_) {
-    if (watched.diverged) ends.emplace_back(id, as_history_change(last_response, id));
+    if (watched.diverged || etcd::histories_differ(watched.cluster_id, cluster_id))
+      ends.emplace_back(id, as_history_change(last_response, id));
   }
   for (const auto& [id, response] : ends) {
     if (watchers_.contains(id)) end(id, response);

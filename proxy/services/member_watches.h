@@ -4,7 +4,8 @@
 // When the upstream stream is lost, another resumes every watcher at its position, so that no event
 // is lost or repeated. The client's stream ends if no member takes over in time (resumption.h), if
 // a response was incomplete, or if the new member refuses the stream's token. A watcher is canceled
-// if the new member's history lacks revisions that the client has seen.
+// if the new member's history lacks revisions that the client has seen. Without histories, as with
+// etcd, it is canceled if the cluster ID differs.
 //
 // Creations are pipelined, because a member answers them in order. etcd's gRPC proxy does not, and
 // chooses its own IDs. A server that ignores an ID therefore gets one creation at a time.
@@ -103,8 +104,10 @@ class MemberWatches final : private rpc::ClientHandler {
   // Of the last creation.
   const etcd::ResponseHeader& header() const { return header_; }
 
-  // Continues a watcher that has been sent all events below `next` of this history (0: unknown).
-  void take_over(const WatchCreate& request, int64_t id, int64_t next, uint64_t history_id);
+  // Continues a watcher that has been sent all events below `next` of this history and cluster.
+  // An ID of 0 is unknown.
+  void take_over(const WatchCreate& request, int64_t id, int64_t next, uint64_t history_id,
+                 uint64_t cluster_id);
   // Whether the member has accepted the watcher, and no request or response is in flight for it.
   bool movable(int64_t id) const;
   // Cancels the watcher without notifying the client. Requires movable().
@@ -132,6 +135,7 @@ class MemberWatches final : private rpc::ClientHandler {
     WatchCreate request;
     int64_t next = 0;       // the client has all below
     uint64_t history_id = 0;  // of that position; 0: unknown
+    uint64_t cluster_id = 0;  // the same, unless a history shows that the position is valid
     bool partial = false;   // and a part of a response, of which more fragments follow
     bool diverged = false;  // some of that is not in the current history
     bool reported = false;  // by on_member_accepted()

@@ -225,7 +225,8 @@ void WatchSequencer::on_left(mirror::Watcher& watcher) {
   if (next != 0) {
     slot.seen = slot.last_seen();
     slot.watcher.reset();
-    members_.take_over(slot.request, id, next, std::exchange(slot.mirror, nullptr)->history_id());
+    const auto mirror = std::exchange(slot.mirror, nullptr);
+    members_.take_over(slot.request, id, next, mirror->history_id(), mirror->cluster_id());
     return on_advanced();
   }
   const int64_t oldest = slot.mirror->store.oldest();
