@@ -197,8 +197,8 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
     }
   }
   if (options.member_sync_interval_ms > 0 && options.upstream.first_loop) {
-    member_sync_ =
-        std::make_unique<upstream::MemberSync>(upstream_, options.member_sync_interval_ms);
+    member_sync_ = std::make_unique<upstream::MemberSync>(
+        upstream_, options.member_sync_interval_ms, options.own_addresses);
   }
   show();
   etcd::check_rpc_routes(server_);

@@ -60,6 +60,7 @@ struct RouteOptions {
   uint64_t connect_timeout_ms = 5000;
   std::string name = "loop 0";  // on the pages below /debug/
   uint64_t member_sync_interval_ms = 0;  // 0: off
+  std::vector<net::Address> own_addresses;  // where the proxy listens
   bool tls_unless_stated = false;        // endpoints without a scheme speak TLS
   std::string tls_server_name;  // that members' certificates must have; "": that of each endpoint
   bool feeds_mirrors = false;            // one loop of several does

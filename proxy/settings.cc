@@ -29,6 +29,7 @@ rpc::SubchannelOptions connection_options(const Destination& destination) {
   connection.connection.keepalive_time_ms = ms(destination.dial_keepalive_time);
   connection.connection.keepalive_timeout_ms = ms(destination.dial_keepalive_timeout);
   connection.connection.keepalive_without_streams = destination.permit_without_stream;
+  connection.connection.reset_on_close = true;
   // Every forwarded call can hold this much. It is widened for responses that keep flowing.
   connection.connection.http2.stream_window_bytes = 64 * 1024;
   // A member that comes back is wanted at once, and there are few of them: gRPC's two minutes
@@ -85,6 +86,10 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.gateway.max_body_bytes = max_body_bytes(options);
   route.connect_timeout_ms = ms(destination.connect_timeout);
   route.member_sync_interval_ms = ms(destination.endpoints_auto_sync_interval);
+  route.own_addresses = options.listen_addresses;
+  for (const Options::Route& each : options.routes) {
+    std::ranges::copy(each.listen_addresses, std::back_inserter(route.own_addresses));
+  }
   route.tls_unless_stated = destination.tls_unless_stated;
   // Any public authority vouches for hosts of their own; only the domain says whose they are.
   if (destination.member_tls.ca_file.empty()) route.tls_server_name = destination.discovery_srv;
@@ -166,7 +171,7 @@ Status load_member_tls(const Destination& destination, const std::vector<std::st
 registration::Registration::Options registration_options(const Options& options) {
   char host_name[HOST_NAME_MAX + 1] = {};
   gethostname(host_name, HOST_NAME_MAX);
-  return {options.resolver_prefix, options.advertise_client_url, host_name, options.resolver_ttl_s};
+  return {options.resolver_prefix, options.resolver_address, host_name, options.resolver_ttl_s};
 }
 
 std::optional<net::Address> metrics_address_of(const Options& options) {

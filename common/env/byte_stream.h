@@ -64,6 +64,9 @@ class ByteStream {
   // Ends our direction after all that is unsent (FIN, close_notify). Reading goes on. No write may
   // follow.
   virtual void finish_writing() = 0;
+  // Until finish_writing() has passed the last byte on, closing the stream resets the connection,
+  // even if the process is killed. Output that has not reached the peer's host then never does.
+  virtual void reset_unless_finished() {}
 
   // Known from the start; for TLS, complete once the first on_bytes came.
   virtual const PeerInfo& peer() const = 0;

@@ -56,6 +56,7 @@ void ClientConnection::dialled(Result<std::unique_ptr<env::ByteStream>> stream) 
     return;
   }
   stream_ = *std::move(stream);
+  if (options_.reset_on_close) stream_->reset_unless_finished();
   if (options_.protocol == ClientConnectionOptions::Protocol::kHttp2 && options_.make_http2) {
     session_ = options_.make_http2(*this);
   } else if (options_.protocol == ClientConnectionOptions::Protocol::kHttp2) {
@@ -184,6 +185,7 @@ void ClientConnection::on_turn_end() {
   if (stream_ == nullptr) return;
   flush();
   if (session_->finished()) {
+    if (options_.reset_on_close) return end(session_->why_finished());
     if (!writing_finished_) {
       writing_finished_ = true;
       stream_->finish_writing();

@@ -45,6 +45,10 @@ struct ClientConnectionOptions {
   uint64_t keepalive_time_ms = 0;
   uint64_t keepalive_timeout_ms = 20'000;
   bool keepalive_without_streams = false;
+
+  // The connection always ends with a reset. After an orderly close, the kernel would keep
+  // retransmitting requests whose callers have already been told that they failed.
+  bool reset_on_close = false;
 };
 
 class ClientConnection final : private http::SessionHost,

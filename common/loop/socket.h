@@ -30,9 +30,6 @@ class Socket final : public env::ByteStream {
   // Keeps `token` until the socket is destroyed: how a listener counts its connections.
   void hold(std::shared_ptr<const void> token) { token_ = std::move(token); }
 
-  // Until finish_writing() has passed the last byte to the kernel, closing the socket resets the
-  // connection, even if the process is killed. Has no effect on a Unix socket.
-  void reset_unless_finished() { set_reset_on_close(true); }
   // The kernel holds output that it has not sent yet. False for a Unix socket.
   bool kernel_has_unsent() const;
   // The output that the kernel has taken and the peer has not acknowledged.
@@ -50,6 +47,8 @@ class Socket final : public env::ByteStream {
   void pause_reading() override;
   void resume_reading() override;
   void finish_writing() override;
+  // Has no effect on a Unix socket.
+  void reset_unless_finished() override { set_reset_on_close(true); }
   const env::PeerInfo& peer() const override { return peer_; }
 
  private:

@@ -39,6 +39,23 @@ Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address)
   return Addresses{found->front()};
 }
 
+bool leads_to(const Address& target, const Address& listener) {
+  if (target.kind != listener.kind || target.port != listener.port) return false;
+  if (target.kind == Address::Kind::kUnix) return target.path == listener.path;
+  if (target.host == listener.host) return true;
+  // Connecting to a wildcard also reaches the default loopback address.
+  const auto is_default_loopback = [](const Address& address) {
+    return is_wildcard(address) || address.host == "localhost" || address.host == "127.0.0.1" ||
+           address.host == "::1";
+  };
+  if (is_default_loopback(target) && is_default_loopback(listener)) return true;
+  if (is_loopback(target.host)) return is_wildcard(listener);
+  const Result<loop::SocketAddress> ip = loop::SocketAddress::ip(target.host, target.port);
+  if (!is_wildcard(listener) || !ip.ok()) return false;
+  const Result<std::string> source = address_towards(*ip);
+  return source.ok() && *source == ip->host();
+}
+
 Result<std::string> address_towards(const loop::SocketAddress& peer) {
   const auto failure = [&] {
     return unavailable("no way to " + peer.to_string() + ": " +

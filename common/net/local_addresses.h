@@ -17,6 +17,10 @@ bool is_wildcard(const Address& address);
 // looked up, blocking; IPv4 is preferred, as Go's listeners do. Errors name the address.
 Result<std::vector<loop::SocketAddress>> local_addresses(const Address& address);
 
+// Whether a connection from this host to `target` would arrive at `listener`. Host names are only
+// compared, except "localhost".
+bool leads_to(const Address& target, const Address& listener);
+
 // The IP address from which this host would connect to `peer`. Sends nothing.
 Result<std::string> address_towards(const loop::SocketAddress& peer);
 // The same for the default route, preferring IPv4.

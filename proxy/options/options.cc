@@ -226,7 +226,8 @@ class Translator {
     static_cast<Destination&>(route) = std::move(translator.options_);
     mistakes_.append(mistakes);
     if (!mistakes.all().empty()) return;
-    if (!item.is_set("advertise-client-url")) route.advertise_client_url = way_back(route);
+    if (!item.is_set("advertise-client-url"))
+      route.advertise_client_url = with_scheme(way_back(route));
     options_.routes.push_back(std::move(route));
   }
 
@@ -252,13 +253,21 @@ class Translator {
     return address.to_string();
   }
 
+  // Some clients, such as Patroni, take an address without a scheme for clear text.
+  std::string with_scheme(const std::string& address) const {
+    if (!options_.client_tls || address.empty()) return address;
+    return address.starts_with("unix:") ? "unixs" + address.substr(4) : "https://" + address;
+  }
+
   // What a route may have otherwise than the program.
   void destination() {
     options_.advertise_client_url = settings_.string("advertise-client-url");
+    options_.resolver_address = options_.advertise_client_url;
     if (program_ == nullptr && !settings_.is_set("advertise-client-url") &&
         !options_.listen_addresses.empty()) {
       const net::Address& first = options_.listen_addresses.front();
-      options_.advertise_client_url = reachable(first);
+      options_.resolver_address = reachable(first);
+      options_.advertise_client_url = with_scheme(options_.resolver_address);
       if (is_any_host(first) && !options_.advertise_client_url.empty()) {
         warn("the member list directs clients to " + options_.advertise_client_url +
              ", which other hosts cannot reach; set --advertise-client-url");

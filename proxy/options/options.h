@@ -54,7 +54,7 @@ struct Destination {
   std::chrono::milliseconds dial_keepalive_time{0};  // our pings to members; 0: off
   std::chrono::milliseconds dial_keepalive_timeout{20'000};
   bool permit_without_stream = false;
-  size_t max_send_bytes = 1536 * 1024;  // of a message to a member
+  size_t max_send_bytes = size_t{10} << 20;  // of a message to a member
   size_t max_recv_bytes = INT32_MAX;    // of a message from a member
   upstream::Balancer balancer = upstream::Balancer::kLeastRequest;
   bool serializable_ordering = false;  // --experimental-serializable-ordering
@@ -97,9 +97,10 @@ struct Options : Destination {
   bool listen_addr_given = false;
   std::optional<net::Address> metrics_address;
   bool metrics_idle_methods = true;
+  std::string resolver_address;  // advertise_client_url without a scheme that was not given
   std::string resolver_prefix;                         // "": this proxy is not registered
   int64_t resolver_ttl_s = 0;                          // at least 1 where there is a prefix
-  size_t max_request_bytes = 1536 * 1024;              // of a REST body
+  size_t max_request_bytes = max_send_bytes;           // of a REST body
   uint32_t max_concurrent_streams = UINT32_MAX;        // per connection
   limits::Options client_limits;
   size_t response_memory_bytes = 0;                          // 0: from the available memory

@@ -60,8 +60,8 @@ OptionList listening() {
       {"listen-addr", Type::kList, "127.0.0.1:23790", group,
        "comma-separated addresses to listen on for gRPC, REST and HTTP: host:port or unix:///path"},
       {"advertise-client-url", Type::kString, "", group,
-       "address returned by MemberList; defaults to the first --listen-addr; set it to \"\" to "
-       "return the members' addresses"},
+       "address returned by MemberList; defaults to the first --listen-addr, with https:// if "
+       "the proxy serves TLS; set it to \"\" to return the members' addresses"},
       {.name = "namespace",
        .type = Type::kString,
        .group = group,
@@ -277,9 +277,9 @@ OptionList members() {
        "ping members even when no request is in flight"},
       {.name = "max-send-bytes",
        .type = Type::kBytes,
-       .default_text = "1572864",
+       .default_text = "10MiB",
        .group = group,
-       .help = "maximum size of a message sent to a member",
+       .help = "maximum size of a message sent to a member, which also applies its own limit",
        .validate = within<1, kMaxMessageBytes>},
       {.name = "max-recv-bytes",
        .type = Type::kBytes,

@@ -73,6 +73,11 @@ void add_services(rpc::Server& server, upstream::Upstream& upstream, const Optio
         std::vector<std::string> urls;
         if (registered != nullptr) urls = registered->get();
         if (urls.empty()) urls.push_back(url);
+        // Proxies register their addresses for gRPC's resolver, which takes no scheme.
+        for (std::string& each : urls) {
+          const bool bare = each.find("://") == std::string::npos && !each.starts_with("unix");
+          if (bare && url.starts_with("https://")) each.insert(0, "https://");
+        }
         return replace_client_urls(response, urls);
       };
     }

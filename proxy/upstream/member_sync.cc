@@ -1,15 +1,19 @@
 #include "proxy/upstream/member_sync.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "common/net/local_addresses.h"
 #include "etcd/client/methods.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::upstream {
 
-MemberSync::MemberSync(Upstream& upstream, uint64_t interval_ms)
+MemberSync::MemberSync(Upstream& upstream, uint64_t interval_ms,
+                       std::vector<net::Address> own_addresses)
     : upstream_(upstream),
       interval_ms_(interval_ms),
+      own_addresses_(std::move(own_addresses)),
       timer_(upstream.executor(), [this] { ask(); }) {
   timer_.arm(interval_ms_);
 }
@@ -33,7 +37,14 @@ void MemberSync::on_answer(const rpc::CallResult& result, std::string_view respo
                      {"error", result.status});
     return;
   }
-  const std::vector<std::string> urls = client_urls_of(response);
+  std::vector<std::string> urls = client_urls_of(response);
+  // A member's loopback URL means the proxy itself on this host.
+  std::erase_if(urls, [this](const std::string& url) {
+    const Result<net::Address> target = net::parse_address(url);
+    return target.ok() && std::ranges::any_of(own_addresses_, [&](const net::Address& own) {
+             return net::leads_to(*target, own);
+           });
+  });
   // Nothing to go by, say because no member has published its URLs yet: what we have is better.
   if (urls.empty() || urls == upstream_.endpoints()) return;
   LOG_INFO(upstream_.logger(), "endpoints refreshed from the member list", {"endpoints", urls});

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/env/executor.h"
+#include "common/net/address.h"
 #include "common/rpc/client.h"
 #include "proxy/upstream/upstream.h"
 
@@ -17,8 +18,9 @@ namespace gatehouse::upstream {
 class MemberSync {
  public:
   // interval_ms > 0. The first look comes after one interval: until then what the operator named is
-  // used.
-  MemberSync(Upstream& upstream, uint64_t interval_ms);
+  // used. URLs that lead to `own_addresses` are skipped.
+  MemberSync(Upstream& upstream, uint64_t interval_ms,
+             std::vector<net::Address> own_addresses = {});
 
  private:
   void ask();
@@ -26,6 +28,7 @@ class MemberSync {
 
   Upstream& upstream_;
   const uint64_t interval_ms_;
+  const std::vector<net::Address> own_addresses_;
   env::Timer timer_;
   std::unique_ptr<rpc::ClientCall> call_;
 };

@@ -110,7 +110,7 @@ ROWS = {
                       "e2e/upstreams conformance/cluster-mirror-*",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "
-                      "e2e/goaway e2e/broken_responses e2e/upstreams cluster/history_proxy",
+                      "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct cluster/history_proxy",
     "proxy/usage": "e2e/usage",
 
     "ctl": TOOL,

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/net/local_addresses.h"
+
 namespace gatehouse::net {
 namespace {
 
@@ -93,6 +95,21 @@ TEST(Address, SaysWhatIsWrong) {
     EXPECT_THAT(address.status().message(), HasSubstr(c.why)) << c.text;
     EXPECT_THAT(address.status().message(), HasSubstr("address \"" + c.text + "\""));
   }
+}
+
+TEST(Address, LeadsToAListenerOfThisHost) {
+  const auto leads = [](const char* target, const char* listener) {
+    return leads_to(*parse_address(target), *parse_address(listener));
+  };
+  EXPECT_TRUE(leads("http://127.0.0.1:7", "127.0.0.1:7"));
+  EXPECT_TRUE(leads("https://localhost:7", "127.0.0.1:7"));
+  EXPECT_TRUE(leads("http://0.0.0.0:7", "localhost:7"));
+  EXPECT_TRUE(leads("127.0.0.2:7", ":7"));
+  EXPECT_TRUE(leads("unix:///run/x", "unix:/run/x"));
+  EXPECT_FALSE(leads("127.0.0.1:8", "127.0.0.1:7"));
+  EXPECT_FALSE(leads("127.0.0.2:7", "127.0.0.1:7"));
+  EXPECT_FALSE(leads("localhost:7", "192.0.2.1:7"));
+  EXPECT_FALSE(leads("member:7", ":7"));
 }
 
 }  // namespace

@@ -54,7 +54,7 @@ void expect_defaults(const Options& o) {
   EXPECT_EQ(o.dial_keepalive_time, seconds(0));
   EXPECT_EQ(o.dial_keepalive_timeout, seconds(20));
   EXPECT_FALSE(o.permit_without_stream);
-  EXPECT_EQ(o.max_send_bytes, 1572864U);
+  EXPECT_EQ(o.max_send_bytes, 10U << 20);
   EXPECT_EQ(o.max_recv_bytes, 2147483647U);
   EXPECT_EQ(o.member_tls.ca_file, "");
   EXPECT_FALSE(o.member_tls.insecure_skip_verify);
@@ -63,7 +63,7 @@ void expect_defaults(const Options& o) {
   // Ours.
   EXPECT_FALSE(o.enable_v2);
   EXPECT_EQ(o.v2_key_prefix, "/v2");
-  EXPECT_EQ(o.max_request_bytes, 1572864U);
+  EXPECT_EQ(o.max_request_bytes, 10U << 20);
   EXPECT_EQ(o.max_receive_bytes(), 1572864U + 524288U);
   EXPECT_EQ(o.drain_timeout, seconds(10));
   EXPECT_EQ(o.health_check_interval, seconds(2));
@@ -411,18 +411,21 @@ TEST(Options, WhatIsNotSaidFollowsWhatIs) {
         options({"--listen-addr=" + listens, "--advertise-client-url=x:1"}).advertise_client_url,
         "x:1");
   }
+  EXPECT_EQ(options({"--auto-tls", "--listen-addr=:7"}).advertise_client_url,
+            "https://127.0.0.1:7");
+  EXPECT_EQ(options({"--auto-tls", "--listen-addr=unix:/x"}).advertise_client_url, "unixs:/x");
   const std::string anywhere = "--listen-addr=0.0.0.0:7";
   EXPECT_THAT(options({anywhere}).warnings, Contains(HasSubstr("set --advertise-client-url")));
   EXPECT_THAT(options({anywhere, "--advertise-client-url=x:1"}).warnings, IsEmpty());
   EXPECT_THAT(options({"--listen-addr=10.0.0.1:7"}).warnings, IsEmpty());
-  EXPECT_EQ(options(etcd({"--max-send-bytes=10485760"})).max_request_bytes, 10485760U);
+  EXPECT_EQ(options(etcd({"--max-send-bytes=4194304"})).max_request_bytes, 4194304U);
   EXPECT_EQ(options(etcd({"--max-send-bytes=1000"})).max_request_bytes, 1572864U);
   EXPECT_EQ(options({"--max-send-bytes=10MiB", "--max-request-bytes=3MiB"}).max_request_bytes,
             3U << 20);
   EXPECT_EQ(options({"--max-send-bytes=2147483647"}).max_request_bytes, size_t{1} << 30);
   const ConfigFile file(
-      "routes: [{name: a, hosts: [a], endpoints: [e:1], max-send-bytes: 5MiB}]\n");
-  EXPECT_EQ(options({file.flag()}).max_request_bytes, 5U << 20);
+      "routes: [{name: a, hosts: [a], endpoints: [e:1], max-send-bytes: 15MiB}]\n");
+  EXPECT_EQ(options({file.flag()}).max_request_bytes, 15U << 20);
 }
 
 TEST(Options, WordsHaveSeveralSpellings) {
