@@ -34,6 +34,10 @@ std::string_view channel_state_name(ChannelState state) {
 
 namespace {
 
+constexpr uint64_t kSilenceCheckMs = 50;
+// gRPC servers close a connection that is pinged too often; etcd's limit is 5 s.
+constexpr uint64_t kMinPingIntervalMs = 10'000;
+
 // For a Unix socket, etcd's client sends the file name. gRPC's "localhost" stands in for names that
 // are not valid in an authority.
 std::string authority_of(std::string_view address) {
@@ -89,7 +93,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void fail_waiting(const Status& why);
   void connect_now();
   void drain();
-  size_t end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms);
+  size_t replace_silent(uint64_t since_ms, const Status& why, const Keep& keep);
   uint64_t now_ms() const { return executor_.now_ms(); }
   bool uploading() const override {
     return std::any_of(connections_.begin(), connections_.end(),
@@ -112,7 +116,8 @@ class Subchannel::Impl final : public HttpCall::Owner,
     bool reserved = false;  // closed to lasting calls
     bool bypass = false;
     uint64_t ready_at_ms = 0;
-    std::unique_ptr<env::Timer> linger;  // see end_silent()
+    std::unique_ptr<env::Timer> silence;  // see replace_silent()
+    uint64_t pinged_ms = 0;
   };
   struct Target final : CallTarget {
     Target(Impl& the_owner, Traffic the_traffic) : owner(the_owner), traffic(the_traffic) {}
@@ -141,6 +146,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void connect();
   void retry();
   void give_up(Connection& connection);
+  Connection& find(const ClientConnection& link);
   Status unreachable() const;
   size_t count(ClientConnection::State state) const;
   size_t usable() const;  // connections that take calls, now or soon
@@ -405,40 +411,44 @@ void Subchannel::Impl::drain() {
   update_state();
 }
 
-size_t Subchannel::Impl::end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms) {
-  size_t ended = 0;
+size_t Subchannel::Impl::replace_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
+  size_t replaced = 0;
   for (Connection& connection : connections_) {
-    const ClientConnection::State state = connection.link->state();
-    const bool open =
-        state == ClientConnection::State::kReady || state == ClientConnection::State::kDraining;
-    if (!open || connection.link->heard_ms() >= since_ms) continue;
-    if (connection.linger && connection.linger->armed()) continue;
-    ++ended;
     ClientConnection& link = *connection.link;
-    if (linger_ms == 0) {
-      link.close(why);  // its calls end at the end of the turn
+    const bool open = link.state() == ClientConnection::State::kReady ||
+                      link.state() == ClientConnection::State::kDraining;
+    if (!open || link.heard_ms() >= since_ms) continue;
+    if (connection.silence &&
+        (connection.silence->armed() || now_ms() < connection.pinged_ms + kMinPingIntervalMs)) {
       continue;
     }
+    ++replaced;
     connection.given_up = true;
     link.ping();  // its calls may have nothing to receive for a long time
+    connection.pinged_ms = now_ms();
     link.drain();
-    connection.linger = std::make_unique<env::Timer>(executor_, [&link, since_ms, why] {
-      if (link.heard_ms() < since_ms) link.close(why);
+    connection.silence = std::make_unique<env::Timer>(executor_, [=, this, &link] {
+      if (link.heard_ms() >= since_ms) return;
+      keep(now_ms() - since_ms) ? find(link).silence->arm(kSilenceCheckMs) : link.close(why);
     });
-    connection.linger->arm(linger_ms);
+    connection.silence->arm(0);
   }
-  if (linger_ms != 0 && ended > 0) {
-    for (Connection& each : connections_) each.bypass = false;
-    last_error_ = why;
-    retry();
-  }
-  return ended;
+  if (replaced == 0) return 0;
+  for (Connection& each : connections_) each.bypass = false;
+  last_error_ = why;
+  retry();
+  return replaced;
+}
+
+Subchannel::Impl::Connection& Subchannel::Impl::find(const ClientConnection& link) {
+  const auto found = std::ranges::find_if(
+      connections_, [&link](const Connection& each) { return each.link.get() == &link; });
+  CHECK(found != connections_.end());
+  return *found;
 }
 
 void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnection::State state) {
-  const auto found = std::find_if(connections_.begin(), connections_.end(),
-                                  [&link](const Connection& c) { return c.link.get() == &link; });
-  CHECK(found != connections_.end());
+  Connection* const found = &find(link);
   switch (state) {
     case ClientConnection::State::kConnecting:
       break;
@@ -457,7 +467,7 @@ void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnect
       break;
     case ClientConnection::State::kClosed: {
       Connection lost = std::move(*found);
-      connections_.erase(found);
+      connections_.erase(connections_.begin() + (found - connections_.data()));
       give_up(lost);
       executor_.destroy_later(std::move(lost.link));
       break;
@@ -549,8 +559,8 @@ void Subchannel::refuse_unverified(const Status& why) { impl_->refuse_unverified
 void Subchannel::fail_waiting(const Status& why) { impl_->fail_waiting(why); }
 void Subchannel::connect_now() { impl_->connect_now(); }
 void Subchannel::drain() { impl_->drain(); }
-size_t Subchannel::end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms) {
-  return impl_->end_silent(since_ms, why, linger_ms);
+size_t Subchannel::replace_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
+  return impl_->replace_silent(since_ms, why, keep);
 }
 bool Subchannel::uploading() const { return impl_->uploading(); }
 bool Subchannel::congested(uint64_t waited_ms) const {

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -128,10 +129,11 @@ class Subchannel final : public CallTarget {
   // connection attempt is canceled, which does not count as a failure.
   void drain();
 
-  // Ends the connections on which nothing has come since `since_ms`, and with them the calls there:
-  // for a peer that was asked something then and does not answer. Returns how many. With
-  // `linger_ms`, they are replaced at once, but end only if they stay silent for that much longer.
-  size_t end_silent(uint64_t since_ms, const Status& why, uint64_t linger_ms = 0);
+  // Replaces the connections on which nothing has arrived since `since_ms`, and returns how many
+  // there were. Their calls continue. While such a connection stays silent, its own copy of `keep`
+  // is asked repeatedly whether to wait longer. If not, it is closed and its calls end with `why`.
+  using Keep = std::function<bool(uint64_t silent_ms)>;
+  size_t replace_silent(uint64_t since_ms, const Status& why, const Keep& keep);
   // See httpio::ClientConnection::uploading().
   bool uploading() const;
   // See HttpCall::Owner::congested().

@@ -7,7 +7,6 @@
 #include "etcd/errors.h"
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
-#include "etcd/response_header.h"
 #include "etcd/rpcs.h"
 #include "etcd/usage/forwarded.h"
 #include "proxy/upstream/endpoint.h"
@@ -34,10 +33,11 @@ bool is_for_leader(std::string_view path) {
   return rpc != nullptr && rpc->for_leader;
 }
 
-// A member answers these only after it has applied an entry. A Txn may be a serializable read.
-bool is_always_logged(std::string_view path) {
-  return path == "/etcdserverpb.KV/Put" || path == "/etcdserverpb.KV/DeleteRange" ||
-         path == "/etcdserverpb.Lease/LeaseGrant" || path == "/etcdserverpb.Lease/LeaseRevoke";
+// Callers that repeat or resume a read or a stream by themselves also pass Repeat::kNever.
+bool may_change_data(std::string_view path, CallKind kind) {
+  if (kind.repeat != Repeat::kNever) return false;
+  const etcd::Rpc* const rpc = etcd::find_rpc(path);
+  return rpc == nullptr || !rpc->repeatable;
 }
 
 // The unary reads that etcd's Go client retries after Unavailable. These are fewer than the
@@ -70,6 +70,7 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
       path_(path),
       kind_(kind),
       for_leader_(is_for_leader(path)),
+      changes_(may_change_data(path, kind)),
       options_(std::move(options)),
       handler_(handler) {
   upstream_.retry_budget_.on_call();
@@ -162,12 +163,7 @@ std::optional<uint64_t> Call::waiting_since_us() const {
   return unanswered_ > 0 ? std::optional(progress_us_) : std::nullopt;
 }
 
-bool Call::waits_for_lock() const {
-  const etcd::Rpc* const rpc = etcd::find_rpc(path_);
-  return rpc != nullptr && rpc->waits;
-}
-
-bool Call::movable() const {
+bool Call::addresses_cluster() const {
   if (path_.starts_with("/etcdserverpb.Maintenance/")) return false;
   return !responding_ || (kind_.stream && !path_.ends_with("/RangeStream"));
 }
@@ -182,8 +178,9 @@ void Call::move_away(const Status& why) {
 
 bool Call::needs_connection() const {
   // The services resume lasting streams themselves.
-  if (!options_.wait_for_ready || etcd::is_lasting_method(path_)) return false;
-  return !may_repeat({unavailable(""), {}, rpc::Executed::kMaybe});
+  if (etcd::is_lasting_method(path_)) return false;
+  if (changes_ || (responding_ && !addresses_cluster())) return true;
+  return options_.wait_for_ready && !may_repeat({unavailable(""), {}, rpc::Executed::kMaybe});
 }
 
 void Call::send(std::string_view message) {
@@ -231,20 +228,14 @@ void Call::on_message(std::string_view message) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
   }
   answered();
-  endpoint_->on_received();
   endpoint_->on_response();
-  if (is_write()) {
-    endpoint_->on_written(etcd::header_revision(message));
-    if (is_always_logged(path_)) endpoint_->on_applied();
-  }
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
   handler_.on_message(message);
 }
 
-// The call stays movable until the last part, so it is ended if its member hangs halfway.
+// A read stays movable until the last part, so it is ended if its member hangs halfway.
 void Call::on_part(std::string_view bytes, size_t remaining) {
-  endpoint_->on_received();
   if (kind_.stream) return handler_.on_part(bytes, remaining);
   progress_us_ = upstream_.executor().now_us();
   if (!first_part_us_) first_part_us_ = progress_us_;

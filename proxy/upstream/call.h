@@ -2,6 +2,9 @@
 //
 // While it has no attempt, it is held: until the members have reported their histories, or during an
 // outage (outage.h). A write is held only if no member can have received it.
+//
+// A write that has been sent stays where it is. An early error would not stop it, and it could then
+// take effect after its client's next write.
 #pragma once
 
 #include <cstdint>
@@ -22,9 +25,9 @@ class Endpoint;
 
 class Call final : public rpc::ClientCall, private rpc::ClientHandler {
  public:
-  // What the client sent is kept, so that it can be sent again, up to this size: a request of the
-  // largest size a member takes by default. Beyond it a call has one attempt.
-  static constexpr size_t kMaxReplayBytes = 2 * 1024 * 1024;
+  // What the client sent is kept, so that it can be sent again, up to this size: the default of
+  // --max-send-bytes. Beyond it a call has one attempt.
+  static constexpr size_t kMaxReplayBytes = size_t{10} << 20;
 
   // A held call takes this much optional client memory besides its messages and metadata. That
   // bounds the number and the size of held calls: one that finds no room does not wait.
@@ -48,12 +51,14 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
 
   // Executor::now_us() since which it has been waiting for a response that should be prompt.
   std::optional<uint64_t> waiting_since_us() const;
-  // Whether another member could serve it: not a call about this very member, nor a read whose
-  // response has begun.
-  bool movable() const;
+  // Any member could have served it, and its response is still open: it is not a call about this
+  // very member, nor a read that has been answered.
+  bool addresses_cluster() const;
+  // Another member can still serve it.
+  bool movable() const { return !changes_ && addresses_cluster(); }
   // Ends the attempt as a lost connection would. May destroy this call and others.
   void move_away(const Status& why);
-  // Whether its client would wait out an outage, but would get an error from move_away().
+  // Whether it should wait for a silent connection, because move_away() would fail it.
   bool needs_connection() const;
   // A held call checks in the next turn whether it can start.
   void wake() { held_->timer.arm(0); }
@@ -97,14 +102,12 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   void answered();
   bool is_keep_alive() const { return kind_.stream && path_.ends_with("/LeaseKeepAlive"); }
   bool is_established() const { return kind_.stream && responding_ && movable(); }
-  bool is_write() const { return !kind_.stream && kind_.repeat == Repeat::kNever; }
-  // Lock and Campaign are balanced as streams, but like writes, they cannot be repeated or resumed.
-  bool waits_for_lock() const;
 
   Upstream& upstream_;
   const std::string_view path_;
   const CallKind kind_;
   const bool for_leader_;
+  const bool changes_;  // a write, Lock or Campaign
   const rpc::CallOptions options_;
   rpc::ClientHandler& handler_;
 

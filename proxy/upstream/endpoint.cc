@@ -40,9 +40,8 @@ Endpoint::Endpoint(Upstream& upstream, EndpointId id)
 void Endpoint::read_list() {
   const EndpointList& list = upstream_.list_;
   const EndpointList::Row* const row = list.find(id_);
-  const bool excluded = list.choice().excludes(history()) || (row != nullptr && row->ambiguity);
   // Without a current report, an endpoint does not become foreign.
-  const bool foreign = (history().current() || foreign_) && excluded;
+  const bool foreign = (history().current() || foreign_) && list.choice().excludes(history());
   if (std::exchange(foreign_, foreign) != foreign) {
     found_wrong_data_ = found_wrong_data_ || foreign;
     if (!foreign) probe_soon();  // its last probe had no token
@@ -75,7 +74,6 @@ void Endpoint::set_health(const Health& health) {
   if (health.answered_ms != before.answered_ms) {
     answer_time_.on_answer(health.took_us, executor_.now_us());
   }
-  if (status() != nullptr) note_progress(applied_index_, status()->applied_index);
   found_wrong_data_ = found_wrong_data_ || (health.corrupt && !before.corrupt);
   if (health.corrupt != before.corrupt || health.lagging != before.lagging ||
       health.stalled != before.stalled) {
@@ -137,8 +135,6 @@ void Endpoint::on_subchannel_state(rpc::Subchannel&, rpc::ChannelState state, co
   upstream_.follow_list_soon();
   if (ready == was_ready) return;
   if (ready) {
-    applied_index_ = 0;
-    revision_ = 0;
     since_ms_ = executor_.now_ms();
     return;
   }
@@ -160,16 +156,7 @@ bool Endpoint::healthy() const {
   return health_.trouble.empty() && !ejected_ && !impaired() && !has_wrong_data();
 }
 
-std::string Endpoint::describe_ambiguity() const {
-  const EndpointList::Row* const row = upstream_.list_.find(id_);
-  if (row == nullptr || !row->ambiguity) return "";
-  return address() + " leads to several clusters, of which one has " +
-         row->reported.history.describe() +
-         "; remove the wrong backend from the load balancer, or list the members in --endpoints";
-}
-
 std::string Endpoint::fault() const {
-  if (std::string ambiguity = describe_ambiguity(); !ambiguity.empty()) return ambiguity;
   if (foreign_) {
     const HistoryChoice& choice = upstream_.list_.choice();
     return "its data is from another history: it has " + history().describe() +

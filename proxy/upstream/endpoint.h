@@ -3,14 +3,14 @@
 //
 // An address may lead to another server at any time. A new connection therefore carries only probes
 // until its server has identified itself and the HistoryChoice accepts it. A connection to a
-// foreign server is replaced once per probe interval (endpoint_identity.cc).
+// foreign server is replaced once per probe interval. One that contradicts the open connections to
+// its address is refused like a failed attempt (endpoint_identity.cc).
 //
 // A connection that breaks is noticed at once. A member that is connected but does not serve is
 // found by the probe, Maintenance.Status (endpoint_probes.cc). One loop sends it for all. Only a
 // connection with streams or slow calls is also probed itself, because nothing else would show that
-// it alone has died. If nothing at all arrives after a probe, the connection is closed. If all
-// members are silent, the network may only be interrupted. Calls that cannot be repeated then stay
-// on the old connection, as a direct client's would, while a new one is dialed.
+// it alone has died. If nothing at all arrives after a probe, the connection is replaced, and reads
+// and streams move. Writes stay on it, as a direct client's would, because they may still arrive.
 //
 // On a slow link, one client's downloads would delay the others' renewals and writes by seconds.
 // While they delay the probe, those calls and the probes use a connection of their own.
@@ -54,6 +54,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   static constexpr uint64_t kStreamProbeMs = 3000;
   // Even an idle connection is probed once in this many intervals, so that firewalls keep it.
   static constexpr uint64_t kMaxSharedIntervals = 30;
+  // A connection that still carries writes is reset once it has been silent for this long.
+  static constexpr uint64_t kMaxSilenceMs = 15'000;
   // The bypass opens when a probe is this late, and closes when downloads have paused for so long.
   static constexpr uint64_t kBypassAfterMs = 250;
   static constexpr uint64_t kBypassIdleMs = 2000;
@@ -96,8 +98,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // calls wait for the new connection.
   void redial_if_reachable();
   const ReportedHistory& history() const { return identity_.history; }
-  // Empty unless the address is ambiguous; see endpoint_list.h.
-  std::string describe_ambiguity() const;
 
   // --- The member.
   Rank rank() const {
@@ -120,9 +120,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool lagging() const { return health_.lagging; }
   bool stalled() const { return health_.stalled; }
   bool impaired() const { return health_.impaired(); }
-  // Its applied index or revision has grown within LagMonitor::kLagMs, or may have: the Status
-  // that would tell is still to come, and the member has not fallen silent.
-  bool making_progress() const;
   // How long the last answered probe took.
   uint64_t status_took_ms() const { return health_.took_us / 1000; }
   void set_lagging(bool lagging);
@@ -142,19 +139,17 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool full() const {
     return all_calls_ && all_calls_->load(std::memory_order_relaxed) >= options_.max_calls;
   }
-  // Of the calls that another member could serve.
+  // Of the calls that another member could have served.
   struct Backlog {
-    bool movable = false;  // there are some
+    bool movable = false;  // some still can be
     bool waiting = false;  // some wait for a response
     uint64_t longest_wait_ms = 0;
   };
   Backlog backlog() const;
-  // Moves those calls to other members, or ends them with Unavailable. Writes, Lock and Campaign
-  // cannot be repeated, so they stay while the member is making progress, unless it has the wrong
-  // data.
+  // Moves the movable calls to other members, or ends them with Unavailable. If the member has the wrong
+  // data, that includes writes.
   void evacuate();
-  // The same for calls that this member has forwarded to a leader that was then replaced. etcd
-  // neither repeats nor fails those until its own timeout of 7 s.
+  // The same for lease calls that this member has forwarded to a leader that was then replaced.
   void end_orphaned_calls();
   // The same for the streams that a server has answered, after the choice of history has changed.
   // They may be on an earlier connection than the one that history() describes.
@@ -164,12 +159,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // `result` is null if the client has canceled the call. Returns true if so many calls have failed
   // that the endpoint should be ejected.
   bool on_call_ended(Call& call, const rpc::CallResult* result);
-  // It has answered a write at this revision.
-  void on_written(int64_t revision) { note_progress(revision_, static_cast<uint64_t>(revision)); }
-  // It has answered a call that needs a log entry, whether or not the revision has grown.
-  void on_applied();
-  // A response, or a part of one, has arrived.
-  void on_received() { received_ms_ = executor_.now_ms(); }
 
  private:
   void on_subchannel_state(rpc::Subchannel& connection, rpc::ChannelState state,
@@ -192,6 +181,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // Records which server has answered a probe. Returns false if the answer must be ignored.
   bool identify(const StatusProbe::Answer& answer);
   bool is_trusted(const Identity& found);
+  std::string why_refused(const Identity& found, EndpointList::Trust trust) const;
   void report_lost();
   void admit();
   // Closes the connections and opens a new one.
@@ -206,7 +196,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void on_probe_answer(const StatusProbe::Answer& answer);
   std::optional<ProbeResult> result_of(const StatusProbe::Answer& answer);
   void leave_if_silent();
-  bool another_answers() const;
   void on_probe_late();
   void close_idle_bypass();
 
@@ -214,10 +203,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void move_calls(const Status& why, const std::function<bool(const Call&)>& selected);
   // Makes the keep-alive streams start again, on the connection that is now the right one.
   void move_keep_alives();
-  void note_progress(uint64_t& highest, uint64_t seen);
-  // It is known that no election has taken place since the call started.
-  bool in_same_term(const Call& call) const;
-  bool should_stay(const Call& call) const;
+  // Moving a read that has no attempt left would only fail it.
+  bool is_last_resort_of(const Call& call) const;
 
   Upstream& upstream_;
   env::Executor& executor_;
@@ -244,7 +231,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
     kIdentified,      // identity_ describes the server of the newest connection
   };
   Step step_ = Step::kUnidentified;
-  Identity identity_;
+  Identity identity_{.reporter = this};
   bool was_ready_ = false;
   bool admitted_ = false;  // calls have been allowed since the subchannel became ready
   bool probed_ = false;    // a probe has been answered since then
@@ -276,11 +263,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   Outlier outlier_;
   env::Timer ejection_timer_;
   AnswerTime answer_time_;
-  uint64_t received_ms_ = 0;
-  // The highest seen on this connection. The revision is visible even if Status is refused.
-  uint64_t applied_index_ = 0;
-  uint64_t revision_ = 0;
-  uint64_t progress_expires_ms_ = 0;
 };
 
 }  // namespace gatehouse::upstream

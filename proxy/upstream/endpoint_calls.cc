@@ -1,7 +1,6 @@
 // The part of Endpoint that keeps track of the calls in flight, and moves them away.
 #include <algorithm>
 
-#include "etcd/errors.h"
 #include "proxy/upstream/call.h"
 #include "proxy/upstream/endpoint.h"
 
@@ -65,8 +64,8 @@ Endpoint::Backlog Endpoint::backlog() const {
   Backlog backlog;
   const uint64_t now_us = executor_.now_us();
   for (const Call* call : in_flight_) {
-    if (!call->movable()) continue;
-    backlog.movable = true;
+    if (!call->addresses_cluster()) continue;
+    backlog.movable = backlog.movable || call->movable();
     if (const std::optional<uint64_t> since_us = call->waiting_since_us()) {
       backlog.waiting = true;
       backlog.longest_wait_ms = std::max(backlog.longest_wait_ms, (now_us - *since_us) / 1000);
@@ -75,40 +74,9 @@ Endpoint::Backlog Endpoint::backlog() const {
   return backlog;
 }
 
-void Endpoint::note_progress(uint64_t& highest, uint64_t seen) {
-  if (seen <= highest) return;
-  highest = seen;
-  on_applied();
-}
-
-void Endpoint::on_applied() { progress_expires_ms_ = executor_.now_ms() + LagMonitor::kLagMs; }
-
-bool Endpoint::making_progress() const {
-  const uint64_t now = executor_.now_ms();
-  if (now < progress_expires_ms_) return true;
-  if (!connected() || probe_ended_ms_ >= progress_expires_ms_) return false;
-  // A busy member's Status waits behind its other responses.
-  const bool probing = !probe_timer_.armed();
-  return !probing || now < std::max(probed_ms_, received_ms_) + LagMonitor::kLagMs;
-}
-
-bool Endpoint::in_same_term(const Call& call) const {
-  return call.term_ != 0 && call.term_ == term();
-}
-
-bool Endpoint::should_stay(const Call& call) const {
-  if (has_wrong_data()) return false;
-  if (!call.is_write() && !call.waits_for_lock()) {
-    // Overloaded members lag in turn. Moving a read that has no attempt left would only fail it.
-    const size_t attempts = std::min(Upstream::kMaxAttempts, upstream_.endpoints_.size());
-    return !call.kind_.stream && !call.first_part_us_ && call.tried_.size() + 1 >= attempts;
-  }
-  if (call.first_part_us_) {
-    const uint64_t waited_ms = (executor_.now_us() - call.progress_us_) / 1000;
-    if (call.paused_ || waited_ms < LagMonitor::kLagMs) return true;
-  }
-  // A leader that has stepped down because of its disk may have dropped the proposal.
-  return making_progress() && (!health_.stalled || in_same_term(call));
+bool Endpoint::is_last_resort_of(const Call& call) const {
+  const size_t attempts = std::min(Upstream::kMaxAttempts, upstream_.endpoints_.size());
+  return !call.kind_.stream && !call.first_part_us_ && call.tried_.size() + 1 >= attempts;
 }
 
 void Endpoint::move_calls(const Status& why, const std::function<bool(const Call&)>& selected) {
@@ -119,20 +87,21 @@ void Endpoint::move_calls(const Status& why, const std::function<bool(const Call
 }
 
 void Endpoint::evacuate() {
-  move_calls(not_answered(fault()),
-             [this](const Call& call) { return call.movable() && !should_stay(call); });
+  move_calls(not_answered(fault()), [this](const Call& call) {
+    if (has_wrong_data()) return call.addresses_cluster();
+    return call.movable() && !is_last_resort_of(call);
+  });
 }
 
 void Endpoint::end_orphaned_calls() {
   const uint64_t resumed_us = read_probe_.resumed_us();
   // Those that the new leader has received get a round to complete.
   if (executor_.now_us() < resumed_us + LagMonitor::kRoundMs * 1000) return;
-  move_calls(etcd::errors::kLeaderFailed.status(), [&](const Call& call) {
-    if (call.first_part_us_)
-      return false;                        // the rest of its response does not depend on the leader
-    if (in_same_term(call)) return false;  // the member was only busy
-    const bool forwarded = call.for_leader_ || call.kind_.stream;
-    return forwarded && call.movable() && call.waiting_since_us().value_or(resumed_us) < resumed_us;
+  move_calls(not_answered("the leader has changed"), [&](const Call& call) {
+    // The rest of a response does not depend on the leader.
+    if (!call.for_leader_ || !call.movable() || call.first_part_us_) return false;
+    if (call.term_ != 0 && call.term_ == term()) return false;  // the member was only busy
+    return call.waiting_since_us().value_or(resumed_us) < resumed_us && !is_last_resort_of(call);
   });
 }
 

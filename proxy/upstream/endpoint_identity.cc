@@ -68,28 +68,41 @@ bool Endpoint::identify(const StatusProbe::Answer& answer) {
 
 bool Endpoint::is_trusted(const Identity& found) {
   upstream_.refresh_list();
-  const EndpointList& list = upstream_.list_;
-  const EndpointList::Trust trust = list.trust(id_, found);
+  const EndpointList::Trust trust = upstream_.list_.trust(id_, found);
   if (trust == EndpointList::Trust::kAccept) return true;
   if (trust == EndpointList::Trust::kAwaitLookup) {
     step_ = Step::kAwaitingLookup;
     upstream_.request_lookup(id_.name, Lookup::kNow);
     return false;
   }
-  const EndpointList::Name* const name = list.find(id_.name);
-  const bool failed = name != nullptr && !name->lookup_error.ok();
-  std::string why = "dial " + address() + ": " +
-                    (failed ? name->lookup_error.message() : "its address has changed");
-  const EndpointList::Row* const row = list.find(id_);
-  if (failed && row != nullptr && !row->has_cluster_of(found)) {
+  const Status why = unavailable("dial " + address() + ": " + why_refused(found, trust));
+  if (trust == EndpointList::Trust::kContradicted) {
+    LOG_WARN_LIMITED(logger_, "refusing a connection to another cluster", {"endpoint", address()},
+                     {"ip", id_.ip}, {"error", why.message()});
+  }
+  // Earlier connections continue, and identity_ still describes them.
+  step_ = admitted_ ? Step::kIdentified : Step::kRedialing;
+  connection_.refuse_unverified(why);
+  return false;
+}
+
+std::string Endpoint::why_refused(const Identity& found, EndpointList::Trust trust) const {
+  const EndpointList::Row* const row = upstream_.list_.find(id_);
+  if (trust == EndpointList::Trust::kContradicted) {
+    return "the address leads to several clusters: this proxy is connected to " +
+           row->reported.history.describe() + ", but has now reached " + found.history.describe() +
+           "; remove the wrong backend from the load balancer, or, to change clusters, stop the "
+           "former members or restart the proxy";
+  }
+  const EndpointList::Name* const name = upstream_.list_.find(id_.name);
+  if (name == nullptr || name->lookup_error.ok()) return "its address has changed";
+  std::string why = name->lookup_error.message();
+  if (row != nullptr && !row->has_cluster_of(found)) {
     why += "; the name's last address now leads to another server (member " +
            etcd::history_id_text(found.member_id) + " of " + found.history.describe() +
            "), which gets no requests; start the member or repair DNS";
   }
-  // Earlier connections continue, and identity_ still describes them.
-  step_ = admitted_ ? Step::kIdentified : Step::kRedialing;
-  connection_.refuse_unverified(unavailable(why));
-  return false;
+  return why;
 }
 
 void Endpoint::follow_list() {

@@ -51,16 +51,6 @@ void mark_spares(std::vector<Row>& rows) {
   }
 }
 
-// Counts the report of a connection. Returns true once enough of them agree.
-bool is_resolved_by(EndpointList::Ambiguity& ambiguity, const Identity& identity) {
-  if (identity.contradicts(ambiguity.latest)) {
-    ambiguity = {identity};
-  } else if (identity.dialed_ms > ambiguity.latest.dialed_ms) {
-    ambiguity = {identity, ambiguity.agreeing + 1};
-  }
-  return ambiguity.agreeing >= EndpointList::kAgreeingConnections;
-}
-
 }  // namespace
 
 bool Identity::has_cluster_of(const Identity& other) const {
@@ -95,9 +85,15 @@ Row* EndpointList::find_row(const EndpointId& id) {
   return name != nullptr ? find_in(name->rows, id.ip, &Row::ip) : nullptr;
 }
 
+bool EndpointList::is_contradicted(const Row& row, const Identity& identity) const {
+  return !row.connected.empty() && identity.contradicts(row.reported) &&
+         !choice_.excludes(row.reported.history);
+}
+
 EndpointList::Trust EndpointList::trust(const EndpointId& id, const Identity& identity) const {
   const Row* const row = find(id);
   if (row == nullptr) return Trust::kRefuse;
+  if (is_contradicted(*row, identity)) return Trust::kContradicted;
   const Name& name = *find(id.name);
   // Cluster and member IDs prove nothing: all servers with the same configuration share them.
   const uint64_t history = identity.history.id();
@@ -158,17 +154,19 @@ void EndpointList::on_report(const EndpointId& id, const Identity& identity, uin
   Row* const row = find_row(id);
   if (row == nullptr) return;
   Identity& reported = row->reported;
-  if (row->ambiguity && !is_resolved_by(*row->ambiguity, identity)) return;
-  row->ambiguity.reset();
-  if (!row->has_cluster_of(identity)) {
-    const bool connected = reported.history.current();
-    if (connected && identity.contradicts(reported) && !choice_.excludes(reported.history)) {
-      row->ambiguity = Ambiguity{identity};
-      return reported.history.on_disconnected();
-    }
-    if (connected && identity.dialed_ms <= reported.dialed_ms) return;
-    row->members.clear();
+  if (is_contradicted(*row, identity)) return;
+  const bool same = row->has_cluster_of(identity);
+  const bool outdated =
+      !same && reported.history.current() && identity.dialed_ms <= reported.dialed_ms;
+  if (identity.contradicts(reported)) {
+    if (outdated) return;
+    row->connected.clear();
   }
+  if (std::ranges::count(row->connected, identity.reporter) == 0) {
+    row->connected.push_back(identity.reporter);
+  }
+  if (outdated) return;
+  if (!same) row->members.clear();
   reported.history.update(identity.history, now_ms);
   reported.member_id = identity.member_id;
   reported.dialed_ms = std::max(reported.dialed_ms, identity.dialed_ms);
@@ -180,6 +178,7 @@ void EndpointList::on_lost(const EndpointId& id, const Identity& identity, uint6
   Row* const row = find_row(id);
   if (row == nullptr) return;
   row->pending = false;
+  std::erase(row->connected, identity.reporter);
   if (!identity.history.current() || !row->has_cluster_of(identity)) return;
   row->reported.history.on_disconnected();
   row->lost_ms = std::max(row->lost_ms, now_ms);

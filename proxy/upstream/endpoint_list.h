@@ -9,14 +9,13 @@
 // of the name's current addresses can take over. So a wrong DNS answer does not take the proxy away
 // from members that it is connected to.
 //
-// A load balancer's address may lead to two clusters at once. Nothing shows which of them is right,
-// so the address is *ambiguous*: it gets no requests until its new connections agree again.
+// A load balancer's address may lead to two clusters at once. It stands for the one that it reached
+// first, for as long as any loop is connected to that cluster through it.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,6 +43,7 @@ struct Identity {
   uint64_t member_id = 0;  // 0: unknown
   uint64_t dialed_ms = 0;  // or when the cluster behind the open connection changed
   bool certified = false;  // see net::Dial::certifies_name()
+  const void* reporter = nullptr;  // one per loop; only compared
 };
 
 class EndpointList {
@@ -54,13 +54,6 @@ class EndpointList {
   static constexpr uint64_t kFreshLookupMs = 100;
   // Further addresses of a name are ignored.
   static constexpr size_t kMaxAddressesPerName = 32;
-  // An address is no longer ambiguous once this many new connections in a row reach one cluster.
-  static constexpr uint32_t kAgreeingConnections = 6;
-
-  struct Ambiguity {
-    Identity latest;
-    uint32_t agreeing = 1;
-  };
 
   struct Row {
     // Whether `identity` has the history and the cluster ID that were reported last.
@@ -75,8 +68,8 @@ class EndpointList {
     bool spare = false;
     bool pending = true;   // it has neither answered a probe nor failed yet
     bool ejected = false;  // see outlier.h
-    Identity reported;     // by any loop; it does not change while the address is ambiguous
-    std::optional<Ambiguity> ambiguity;
+    Identity reported;     // by any loop
+    std::vector<const void*> connected;  // the reporters that still have their connection
     uint64_t reported_ms = 0;
     uint64_t lost_ms = 0;  // when a connection was last lost
     // There are several if the address is a load balancer's.
@@ -106,7 +99,8 @@ class EndpointList {
 
   // A name's address may have been given to another server since the last lookup. This decides
   // whether the report of a new connection counts.
-  enum class Trust : uint8_t { kAccept, kAwaitLookup, kRefuse };
+  // kContradicted: open connections to the same address lead to another cluster.
+  enum class Trust : uint8_t { kAccept, kAwaitLookup, kRefuse, kContradicted };
   Trust trust(const EndpointId& id, const Identity& identity) const;
 
   // Names that stay keep their endpoints. There is at least one.
@@ -114,7 +108,7 @@ class EndpointList {
   void request_lookup(const std::string& name, Lookup when);
   // After an error, the name keeps its addresses.
   void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);
-  // If it contradicts an open connection that may be serving, the address becomes ambiguous.
+  // Ignored if it contradicts an open connection that may be serving.
   void on_report(const EndpointId& id, const Identity& identity, uint64_t now_ms);
   // A connection was lost, or could not be made. Loops that are still connected report again.
   void on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms);
@@ -128,6 +122,7 @@ class EndpointList {
  private:
   Name* find_name(const std::string& name);
   Row* find_row(const EndpointId& id);
+  bool is_contradicted(const Row& row, const Identity& identity) const;
   void await_first_reports(uint64_t now_ms);
   std::vector<ReportedHistory> votes() const;
   bool has_first_reports() const;

@@ -153,26 +153,21 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
   return result;
 }
 
-// While a call waits, the LagMonitor probes every member several times per timeout.
-bool Endpoint::another_answers() const {
-  return std::ranges::any_of(upstream_.endpoints_, [this](const auto& other) {
-    return other.get() != this && other->rank() < Rank::kSilent &&
-           other->health_.answered_ms > unanswered_ms_ + options_.probe_timeout_ms / 2;
-  });
-}
-
 void Endpoint::leave_if_silent() {
-  const uint64_t silent_ms = executor_.now_ms() - unanswered_ms_;
   const Status why =
       unavailable("connection to " + address() + ": the member has not answered for " +
-                  std::to_string(silent_ms) + " ms");
+                  std::to_string(executor_.now_ms() - unanswered_ms_) + " ms or more");
+  auto keep = [this, outage_ms = uint64_t{0}](uint64_t silent_ms) mutable {
+    if (std::ranges::none_of(in_flight_, &Call::needs_connection)) return false;
+    // As long as new calls wait for a member, so do those that have been sent.
+    if (upstream_.holds_calls()) outage_ms = silent_ms;
+    return silent_ms <
+           std::max(kMaxSilenceMs, std::min(outage_ms + kMaxSilenceMs, options_.outage_wait_ms));
+  };
   const size_t streams = streams_;
   const size_t calls = calls_;
-  const bool linger = options_.outage_wait_ms > silent_ms && !another_answers() &&
-                      std::ranges::any_of(in_flight_, &Call::needs_connection);
-  const uint64_t linger_ms = linger ? options_.outage_wait_ms - silent_ms : 0;
-  if (connection_.end_silent(unanswered_ms_, why, linger_ms) == 0) return;
-  if (linger) move_calls(why, [](const Call& call) { return !call.needs_connection(); });
+  if (connection_.replace_silent(unanswered_ms_, why, keep) == 0) return;
+  move_calls(why, [](const Call& call) { return !call.needs_connection(); });
   LOG_WARN_LIMITED(logger_, "moving requests and streams away from an unresponsive member",
                    {"endpoint", address()}, {"ip", id_.ip}, {"calls", calls}, {"streams", streams});
 }

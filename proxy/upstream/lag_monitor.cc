@@ -69,9 +69,7 @@ void LagMonitor::run_round() {
     if (endpoint->rank() <= Rank::kEjected && !endpoint->leaving()) current = endpoint;
   }
 
-  const bool any_hung = std::any_of(endpoints_.begin(), endpoints_.end(), [](const auto& e) {
-    return e->lagging() && !e->making_progress();
-  });
+  const bool any_lagging = std::ranges::any_of(endpoints_, &Endpoint::lagging);
   // If even the fastest member is slow to report its status, the cluster is overloaded or far away.
   // Rounds that end before their probes would never stop, and a whole fleet's would sustain an
   // overload. Status needs no quorum, so an election does not lengthen a round.
@@ -80,7 +78,7 @@ void LagMonitor::run_round() {
   bool calls_waiting = false;
   for (const auto& endpoint : endpoints_) {
     ReadProbe& probe = endpoint->read_probe();
-    if (any_hung && probe.succeeded()) endpoint->end_orphaned_calls();
+    if (any_lagging && probe.succeeded()) endpoint->end_orphaned_calls();
     probe.end_round(current != nullptr);
     // Sampled in every round, so that an upload that ends just before the verdict still counts.
     const bool queued = probe.waiting() && (endpoint->connection().uploading() ||

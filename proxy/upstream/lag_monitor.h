@@ -1,5 +1,5 @@
 // LagMonitor: finds members that answer but have fallen behind the cluster (a hung disk, a
-// partition from their peers) and moves their calls and streams to members that have not.
+// partition from their peers) and moves their reads and streams to members that have not.
 //
 // A member is suspected when a call to it is slow, or its Status is missing, has no leader, reports
 // a stalled disk or shows a lower applied index than another's. A stream that has stopped looks

@@ -141,16 +141,11 @@ Result<Endpoint*> Upstream::pick_first(CallKind kind, bool for_leader) {
 
 Status Upstream::history_conflict() const {
   std::string foreign;
-  std::string ambiguity;
   for (const auto& endpoint : endpoints_) {
     if (endpoint->rank() < Rank::kBroken) return Status();
-    if (ambiguity.empty()) ambiguity = endpoint->describe_ambiguity();
     if (endpoint->rank() != Rank::kForeign || !endpoint->history().current()) continue;
     foreign += (foreign.empty() ? "" : ", ") + endpoint->address() + " has " +
                endpoint->history().describe();
-  }
-  if (!ambiguity.empty()) {
-    return unavailable("gatehouse-proxy: the members have different histories: " + ambiguity);
   }
   const auto is_foreign = [](const auto& e) { return e->rank() == Rank::kForeign; };
   if (foreign.empty() && !std::ranges::all_of(endpoints_, is_foreign)) return Status();

@@ -2,16 +2,18 @@
 """A proxy whose endpoints come to lead to another cluster. Relays stand in for the addresses.
 wrong_cluster_test.py [--proxy PROGRAM] [TEST]"""
 
+import contextlib
 import os
 import pathlib
 import shutil
+import socket
 import time
 
 from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import ctl, wait_for
-from tests.lib.etcd_rest import b64, try_post
+from tests.lib.etcd_rest import Rest, b64, try_post
 from tests.lib.go_cases import needs_go
 from tests.lib.relay import Relay
 
@@ -20,6 +22,13 @@ class Address(Relay):
     def redirect(self, endpoint: str) -> None:
         """New connections lead to `endpoint`."""
         self._server = endpoint.rsplit(":", 1)
+
+    def connections(self) -> int:
+        """Including those that have ended."""
+        return len(self._sockets) // 2
+
+    def cut_one(self) -> None:
+        self._sockets[0].shutdown(socket.SHUT_RDWR)
 
 
 class Ours(Case):
@@ -96,6 +105,25 @@ class Ours(Case):
         self.addresses[0].redirect(self.own.endpoint)  # open connections still lead to the other cluster
         wait_for(lambda: self.writes("back"), "the proxy to return")
         self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
+
+    def test_a_load_balancer_sends_new_connections_to_another_cluster(self) -> None:
+        balancer = self.addresses[0]
+        self.front = self.proxy([balancer.endpoint], "--threads=2")
+        wait_for(lambda: balancer.connections() == 2, "both threads to connect")
+        clients = [self.enterContext(contextlib.closing(Rest(self.front))) for _ in range(4)]  # on both threads
+
+        def served() -> int:
+            return sum(client.request("POST", "/v3/kv/put", {"key": b64("k")}).status == 200 for client in clients)
+        wait_for(lambda: served() == len(clients), "both threads to serve")
+        balancer.redirect(self.other.endpoint)
+        balancer.cut_one()
+        self.assert_logs(self.front, "leads to several clusters")
+        wait_for(lambda: balancer.connections() > 8, "many connections to reach the other cluster")
+        self.assertIn(served(), range(1, len(clients)))
+        self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
+        self.own.kill()
+        wait_for(lambda: self.writes("after"), "the proxy to follow")
+        self.assertIn("after", ctl(self.other, "get", "after"))
 
     def test_auto_sync_does_not_list_the_other_cluster(self) -> None:
         self.own.stop()

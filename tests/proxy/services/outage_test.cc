@@ -74,10 +74,11 @@ TEST_F(DuringAnOutage, AWriteLeavesASilentConnectionInTheEnd) {
   rig.network.partition("client", testing::kMember);
   const Recorder& write = put(*proxied);
   const Recorder& rest = put(proxy->target);
-  rig.sim.advance(5000);
-  EXPECT_EQ(rest.code(), StatusCode::kUnavailable);
+  rig.sim.advance(15'000);
+  EXPECT_FALSE(rest.finished());
   EXPECT_FALSE(write.finished());
-  rig.sim.advance(13'000);
+  rig.sim.advance(3000);
+  EXPECT_EQ(rest.code(), StatusCode::kUnavailable);
   EXPECT_EQ(write.code(), StatusCode::kUnavailable);
 }
 

@@ -65,7 +65,6 @@ struct Cluster {
           response.set_leader(without_leader == address ? 0 : leader);
           response.set_islearner(learners.contains(address));
           response.set_raftterm(term);
-          response.set_raftappliedindex(applied_index);
           if (status_metadata.contains(address))
             call.send_initial_metadata(status_metadata[address]);
           ++statuses[address];
@@ -101,6 +100,12 @@ struct Cluster {
     // A caller that does not finish its request waits, as a candidate does. Any types will do.
     rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
         host.server, "v3electionpb.Election", "Campaign",
+        [](rpc::ServerCall&, const etcdserverpb::StatusRequest&, etcdserverpb::StatusResponse&) {
+          return Status();
+        });
+    // The same goes for a renewal here.
+    rpc::add_unary<etcdserverpb::StatusRequest, etcdserverpb::StatusResponse>(
+        host.server, "etcdserverpb.Lease", "LeaseKeepAlive",
         [](rpc::ServerCall&, const etcdserverpb::StatusRequest&, etcdserverpb::StatusResponse&) {
           return Status();
         });
@@ -151,7 +156,6 @@ struct Cluster {
   Metrics metrics{registry};
   uint64_t leader = 1;
   uint64_t term = 0;
-  uint64_t applied_index = 0;
   int64_t revision = 0;
   std::map<std::string, int> puts;
   std::map<std::string, int> ranges;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <string>
 #include <vector>
 
@@ -84,32 +85,32 @@ TEST_F(OneName, KeepsItsAddressesWhenALongAnswerRotates) {
   EXPECT_EQ(counted(), first);
 }
 
-TEST_F(OneName, AnAddressWithTwoClustersIsAmbiguousUntilNewConnectionsAgree) {
+TEST_F(OneName, AnAddressKeepsItsClusterWhileAnyLoopIsConnectedToIt) {
+  const EndpointId id{"name", "a"};
   resolve_to({"a"});
-  const auto ambiguous = [this] {
-    return list.find(EndpointId{"name", "a"})->ambiguity.has_value();
+  std::array<Identity, 3> loops;
+  const auto connect = [&](Identity& loop, uint64_t cluster_id) {
+    loop = server(cluster_id, 1, ++now_ms);
+    loop.reporter = &loop;
+    report("a", loop);
   };
-  report("a", server(1, 1, now_ms));
-  for (uint64_t dial = 1; dial <= 30; ++dial) {
-    report("a", server(dial % 3 == 1 ? 2 : 1, 1, ++now_ms));
-    EXPECT_TRUE(ambiguous());
+  for (Identity& loop : loops) connect(loop, 1);
+  for (Identity& loop : loops) {
+    EXPECT_EQ(list.choice().cluster_id(), 1U);
+    EXPECT_EQ(list.trust(id, server(2, 1, now_ms)), Trust::kContradicted);
+    list.on_lost(id, loop, now_ms);
+    connect(loop, 2);
   }
-  EXPECT_EQ(list.choice().changes(), 0U);
-  for (uint32_t dial = 0; dial < EndpointList::kAgreeingConnections; ++dial) {
-    EXPECT_TRUE(ambiguous());
-    report("a", server(2, 1, ++now_ms));
-    report("a", server(2, 1, now_ms));  // a second probe on that connection
-  }
-  EXPECT_FALSE(ambiguous());
   EXPECT_EQ(list.choice().cluster_id(), 2U);
 }
 
 TEST_F(OneName, EtcdAndGatehouseOfOneClusterMayShareAnAddress) {
   resolve_to({"a"});
-  report("a", server(1, 1, ++now_ms, /*history=*/7));
-  report("a", server(1, 2, ++now_ms));
-  report("a", server(1, 1, ++now_ms, /*history=*/7));
-  EXPECT_FALSE(list.find(EndpointId{"name", "a"})->ambiguity);
+  for (const uint64_t history : {7U, 0U, 7U}) {
+    const Identity member = server(1, history, ++now_ms, history);
+    EXPECT_NE(list.trust({"name", "a"}, member), Trust::kContradicted);
+    report("a", member);
+  }
 }
 
 TEST_F(OneName, KeepsAFormerAddressOnlyIfItsConnectionIsOlderThanTheLastLookup) {
@@ -152,6 +153,7 @@ TEST(EndpointList, TrustsAnAddressOnlyWithProof) {
     list.set_names({"name"}, 1);
     list.on_lookup("name", std::vector<std::string>{"a"}, 1);
     list.on_report({"name", "a"}, server(1, 1, 1, each.known_history), 1);
+    list.on_lost({"name", "a"}, server(1, 1, 1, each.known_history), 1);
     if (each.lookup_fails) list.on_lookup("name", unavailable("no answer"), 2);
     list.settle(2);
     Identity found = server(each.cluster_id, 1, 1 + each.lookup_age_ms, each.history);

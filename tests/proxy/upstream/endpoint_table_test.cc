@@ -173,7 +173,7 @@ TEST_F(Loops, UseEachAddressOfANameAfterOneLookup) {
   EXPECT_TRUE(exports("upstream_healthy{endpoint=\"members:1\"} 1"));
 }
 
-TEST_F(Loops, ChangeToAnotherClusterTogether) {
+TEST_F(Loops, ChangeToAnotherClusterOnlyOnceNoneIsConnectedToTheFormer) {
   start_other_cluster({"x1:1"});
   start_with_name({"m1"});
   Recorder stream;
@@ -185,14 +185,19 @@ TEST_F(Loops, ChangeToAnotherClusterTogether) {
   // As behind a load balancer, only a new connection reaches the other cluster.
   dns_.owners["m1"] = "x1:1";
   cluster_.connect(options_);
-  EXPECT_EQ(cluster_.put_once(), StatusCode::kUnavailable);
-  EXPECT_EQ(loops_that_serve(), 0U);
+  pass_intervals(30);
   Recorder write;
   cluster_.unary(write, kWrite);
-  EXPECT_NE(write.result->status.message().find("leads to several clusters"), std::string::npos);
-  pass_intervals(EndpointList::kAgreeingConnections);
+  pass_intervals(1);
+  EXPECT_NE(write.status().find("leads to several clusters"), std::string::npos) << write.status();
   EXPECT_EQ(loops_that_serve(), loops_.size());
-  EXPECT_EQ(cluster_.puts["m1:1"], 0);
+  EXPECT_EQ(cluster_.puts["x1:1"], 0);
+  EXPECT_FALSE(stream.finished());
+  cluster_.stop("m1:1");
+  pass_intervals(1);
+  EXPECT_EQ(cluster_.put_once(), StatusCode::kOk);
+  EXPECT_EQ(loops_that_serve(), loops_.size());
+  EXPECT_EQ(cluster_.puts["x1:1"], 1 + std::ssize(loops_));
   EXPECT_EQ(stream.code(), StatusCode::kUnavailable);
   EXPECT_EQ(cluster_.log.count("the history of the cluster has changed"), 1U);
   cluster_.upstream.reset();
@@ -339,17 +344,50 @@ TEST_F(Loops, RareProbesDoNotDelayTheEscapeOfAStream) {
   EXPECT_EQ(stream.code(), StatusCode::kUnavailable);
 }
 
-TEST_F(Loops, AnUnansweredCallLeavesADeadConnectionToASoleEndpoint) {
+TEST_F(Loops, AnUnansweredReadLeavesADeadConnectionToASoleEndpoint) {
   options_.probe_interval_ms = 60'000;
   options_.endpoints = {"m1:1"};
   start();
   cluster_.rig.network.partition("client", "m1:1");
   Recorder call;
   swap_in(6);
-  cluster_.unary(call, kWrite);
+  cluster_.unary(call, kRead);
   swap_in(6);
   cluster_.rig.sim.advance(options_.probe_timeout_ms + 400);
   EXPECT_EQ(call.code(), StatusCode::kUnavailable);
+}
+
+TEST_F(Loops, AWriteWaitsForASilentConnectionWhateverTheOutageWait) {
+  for (const uint64_t wait_ms : {0U, 3'600'000U}) {
+    options_.outage_wait_ms = wait_ms;
+    start();
+    cluster_.rig.network.partition("client", "m1:1");
+    Recorder put;
+    swap_in(6);
+    cluster_.begin(put, kWrite, "/etcdserverpb.KV/Put");
+    swap_in(6);
+    cluster_.rig.sim.advance(Endpoint::kMaxSilenceMs);
+    EXPECT_FALSE(put.finished()) << put.status();
+    cluster_.rig.sim.advance(1000);
+    EXPECT_EQ(put.code(), StatusCode::kUnavailable);
+    cluster_.rig.network.heal("client", "m1:1");
+    pass_intervals(10);
+  }
+}
+
+TEST_F(Loops, AWriteWaitsAsLongAsNewCallsDoWhileAllMembersAreSilent) {
+  options_.outage_wait_ms = 3'600'000;
+  start();
+  for (const std::string& member : kMembers) cluster_.rig.network.partition("client", member);
+  Recorder put;
+  swap_in(6);
+  cluster_.begin(put, kWrite, "/etcdserverpb.KV/Put");
+  swap_in(6);
+  cluster_.rig.sim.advance(100'000);
+  EXPECT_FALSE(put.finished()) << put.status();
+  cluster_.rig.network.heal("client", "m2:1");
+  cluster_.rig.sim.advance(2 * Endpoint::kMaxSilenceMs);
+  EXPECT_EQ(put.code(), StatusCode::kUnavailable);
 }
 
 }  // namespace

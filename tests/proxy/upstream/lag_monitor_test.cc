@@ -33,12 +33,6 @@ struct ImpairedMember : ::testing::Test {
     cluster.rig.network.reset_all(member);
     cluster.rig.sim.advance(5000);
   }
-  void apply_entries_for(uint64_t ms) {
-    for (uint64_t passed = 0; passed < ms; passed += 100) {
-      ++cluster.applied_index;
-      cluster.rig.sim.advance(100);
-    }
-  }
   static ptrdiff_t ended(const std::array<Recorder, 3>& calls) {
     return std::count_if(calls.begin(), calls.end(), [](const auto& c) { return c.finished(); });
   }
@@ -119,136 +113,66 @@ TEST_F(ImpairedMember, IsFoundAlthoughStatusIsRefused) {
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
 }
 
-TEST_F(ImpairedMember, HoldsAWriteForLessThanTwoSeconds) {
-  cluster.failing = {"m2:1"};
+TEST_F(ImpairedMember, KeepsItsWritesButGetsNoNewOnes) {
+  cluster.failing = {"m1:1"};
   start_slow_writes();
   cluster.rig.sim.advance(1500);
-  EXPECT_EQ(ended(writes), 1);
+  EXPECT_EQ(cluster.put_once(), StatusCode::kOk);
+  EXPECT_EQ(cluster.puts["m1:1"], 0);
+  cluster.rig.sim.advance(6000);
+  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
   EXPECT_EQ(cluster.started(), 3) << "a write is never sent twice";
 }
 
-TEST_F(ImpairedMember, KeepsItsWritesWhileItAppliesEntries) {
-  open_streams();
-  cluster.failing = {"m2:1"};
-  start_slow_writes();
-  for (int i = 0; i < 8; ++i) {
-    cluster.rig.sim.advance(500);
-    ++cluster.applied_index;
-    ++cluster.term;  // as in a rolling restart
-  }
-  EXPECT_EQ(ended(writes), 0);
-  EXPECT_EQ(ended(streams), 1);
-  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
-  cluster.rig.sim.advance(1500);
-  EXPECT_EQ(ended(writes), 1);
-}
-
-TEST_F(ImpairedMember, KeepsItsCampaignsWhileItAppliesEntries) {
+TEST_F(ImpairedMember, KeepsItsCampaigns) {
   const CallKind kind = {.stream = true, .repeat = Repeat::kNever};
   for (Recorder& call : streams) cluster.begin(call, kind, "/v3electionpb.Election/Campaign");
   cluster.failing = {"m2:1"};
-  apply_entries_for(5000);
+  cluster.rig.sim.advance(60'000);
   EXPECT_EQ(ended(streams), 0);
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
-  cluster.rig.sim.advance(3500);
-  EXPECT_EQ(ended(streams), 1);
 }
 
-TEST_F(ImpairedMember, KeepsItsWritesBetweenInfrequentProbes) {
-  for (const std::string& member : kMembers) delay(member, 300);
-  apply_entries_for(10'000);
-  cluster.failing = {"m2:1"};
-  for (Recorder& write : writes) cluster.unary(write, kWrite, answering_after(12'000));
-  apply_entries_for(13'000);
-  EXPECT_EQ(cluster.started("m2:1"), 1);
-  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
-}
-
-TEST_F(ImpairedMember, KeepsItsWritesWhileItsStatusIsLateAndOtherResponsesArrive) {
-  delay("m2:1", 700);
-  const int statuses = cluster.statuses["m2:1"];
-  for (int i = 0; i < 100 && cluster.statuses["m2:1"] == statuses; ++i) apply_entries_for(100);
-  cluster.failing = {"m2:1"};
-  std::array<Recorder, 120> many;
-  uint64_t after_ms = 0;
-  for (Recorder& write : many) cluster.unary(write, kWrite, answering_after(after_ms += 50));
-  apply_entries_for(8000);
-  EXPECT_EQ(cluster.started("m2:1"), 40);
-  for (const Recorder& write : many) ASSERT_EQ(write.status(), "OK");
-  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
-}
-
-TEST_F(ImpairedMember, LosesItsWritesIfItFallsSilentAfterMakingProgress) {
-  apply_entries_for(3000);
+TEST_F(ImpairedMember, KeepsItsWritesThroughASilence) {
   start_slow_writes();
+  open_streams();
   cluster.rig.network.partition("client", "m2:1");
-  apply_entries_for(1500);
-  EXPECT_EQ(ended(writes), 1);
-}
-
-TEST_F(ImpairedMember, KeepsItsWritesWhileItAnswersOthersAlthoughStatusIsRefused) {
-  cluster.refuses_status = true;
-  cluster.rig.sim.advance(2500);
-  cluster.failing = {"m2:1"};
-  std::array<Recorder, 18> puts;
-  for (Recorder& put : puts) cluster.begin(put, kWrite, "/etcdserverpb.KV/Put");
-  for (Recorder& put : puts) {
-    ASSERT_FALSE(put.finished()) << put.status();
-    put.call->send("");
-    put.call->half_close();
-    cluster.rig.sim.advance(200);
-    EXPECT_EQ(put.status(), "OK");
-  }
-}
-
-// Under load, responses overtake one another, and lease grants never raise the revision.
-TEST_F(ImpairedMember, KeepsItsWritesWhileItAnswersOthersWithoutAHigherRevision) {
-  cluster.refuses_status = true;
-  cluster.rig.sim.advance(2500);
-  cluster.failing = {"m2:1"};
-  std::array<Recorder, 30> puts;
-  for (Recorder& put : puts) cluster.begin(put, kWrite, "/etcdserverpb.KV/Put");
-  for (Recorder& put : puts) {
-    ASSERT_FALSE(put.finished()) << put.status();
-    cluster.revision = 1;
-    put.call->send("");
-    put.call->half_close();
-    cluster.rig.sim.advance(200);
-    EXPECT_EQ(put.status(), "OK");
-  }
-}
-
-TEST_F(ImpairedMember, DoesNotCostABusyLeaderItsWrites) {
-  cluster.term = 2;
-  cluster.rig.sim.advance(2500);
-  cluster.failing = {kMembers.begin(), kMembers.end()};
-  for (Recorder& write : writes) cluster.begin(write, kWrite, "/etcdserverpb.KV/Put");
-  cluster.rig.sim.advance(1200);
-  cluster.failing = {"m2:1"};
-  cluster.rig.sim.advance(2000);
-  EXPECT_EQ(ended(writes), 0);
+  cluster.rig.sim.advance(1500);
+  EXPECT_EQ(ended(streams), 1);
+  EXPECT_EQ(share_of_30_calls("m2:1"), 0);
+  cluster.rig.sim.advance(Endpoint::kMaxSilenceMs - 1500);
+  cluster.rig.network.heal("client", "m2:1");
+  cluster.rig.sim.advance(5000);
+  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
 }
 
 TEST_F(ImpairedMember, WithAStalledDiskIsLeftOnceItHasHandedOverLeadership) {
   start_slow_writes();
+  open_streams();
   cluster.errors["m1:1"] = "disk stalled: for 1s";
   cluster.rig.sim.advance(1200);
-  EXPECT_EQ(ended(writes), 0);
+  EXPECT_EQ(ended(streams), 0);
   cluster.leader = 2;
   cluster.rig.sim.advance(2 * LagMonitor::kRoundMs + 10);
-  EXPECT_EQ(ended(writes), 1);
+  EXPECT_EQ(ended(streams), 1);
+  EXPECT_EQ(ended(writes), 0);
 }
 
-TEST_F(ImpairedMember, ThatLedHoldsNoWritesThatOthersForwardedToIt) {
-  cluster.refuses_status = true;  // so that writes go to all members
+TEST_F(ImpairedMember, ThatLedKeepsTheWritesThatOthersForwardedToItButNoRenewals) {
+  cluster.refuses_status = true;  // so that calls go to all members
   cluster.rig.sim.advance(2500);
   cluster.failing = {kMembers.begin(), kMembers.end()};
   for (Recorder& write : writes) cluster.begin(write, kWrite, "/etcdserverpb.KV/Put");
+  for (Recorder& renewals : streams) {
+    cluster.begin(renewals, {.stream = true}, "/etcdserverpb.Lease/LeaseKeepAlive");
+    renewals.call->send("");
+  }
   cluster.rig.sim.advance(1200);
-  EXPECT_EQ(ended(writes), 0);
+  EXPECT_EQ(ended(streams), 0);
   cluster.failing = {"m1:1"};  // the election is over
   cluster.rig.sim.advance(700);
-  EXPECT_EQ(ended(writes), 3);
+  EXPECT_EQ(ended(streams), 3);
+  EXPECT_EQ(ended(writes), 0);
 }
 
 TEST_F(ImpairedMember, KeepsItsCallsWhenAllAreSlow) {
@@ -280,6 +204,7 @@ TEST_F(ImpairedMember, KeepsAReadThatTheOthersHaveLaggedOnToo) {
 }
 
 TEST_F(ImpairedMember, IsNotBlamedForAnUploadThatHasJustEnded) {
+  open_streams();
   cluster.dialer.set_delivering(true);
   for (Recorder& write : writes) cluster.unary(write, kWrite, answering_after(12'000));
   cluster.rig.sim.advance(8000);  // the rounds have become slow
@@ -290,14 +215,16 @@ TEST_F(ImpairedMember, IsNotBlamedForAnUploadThatHasJustEnded) {
   cluster.dialer.set_delivering(false);
   cluster.failing.clear();
   cluster.rig.sim.advance(4000);
-  for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
+  EXPECT_EQ(ended(streams), 0);
 }
 
 TEST_F(ImpairedMember, ThatIsCorruptIsNotEvenALastResort) {
   open_streams();
+  start_slow_writes();
   for (const std::string& member : kMembers) cluster.errors[member] = "memberID:2  alarm:CORRUPT ";
   cluster.rig.sim.advance(2100);
   EXPECT_EQ(ended(streams), 1);
+  EXPECT_EQ(ended(writes), 1);
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
   cluster.stop("m1:1");
   cluster.stop("m3:1");

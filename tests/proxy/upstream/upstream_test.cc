@@ -267,7 +267,7 @@ TEST(Upstream, AMemberThatLeavesTheListFinishesWhatItCarries) {
 }
 
 // As a process that is stopped, or a host that vanishes: its connections stay open.
-TEST(Upstream, AllCallsLeaveAMemberThatDoesNotAnswer) {
+TEST(Upstream, WritesAreTheLastToLeaveAMemberThatDoesNotAnswer) {
   Cluster cluster;
   std::array<Recorder, 3> streams;
   std::array<Recorder, 3> reads;
@@ -285,15 +285,16 @@ TEST(Upstream, AllCallsLeaveAMemberThatDoesNotAnswer) {
   };
   EXPECT_EQ(finished(streams), 1);
   EXPECT_EQ(finished(reads), 0) << "another member is asked";
-  ASSERT_EQ(finished(writes), 1) << "it may have been carried out";
-  for (const Recorder& write : writes) {
-    if (!write.finished()) continue;
-    EXPECT_NE(write.status().find("has not answered"), std::string::npos) << write.status();
-    EXPECT_EQ(write.result->executed, rpc::Executed::kMaybe);
-  }
+  EXPECT_EQ(finished(writes), 0) << "it may still arrive";
   cluster.rig.sim.advance(6'000);
+  EXPECT_EQ(finished(writes), 2);
   for (const Recorder& read : reads) EXPECT_EQ(read.code(), StatusCode::kOk) << read.status();
   EXPECT_EQ(finished(streams), 1);
+  cluster.rig.sim.advance(6'000);
+  const auto lost = std::ranges::find(writes, StatusCode::kUnavailable, &Recorder::code);
+  ASSERT_NE(lost, writes.end());
+  EXPECT_NE(lost->status().find("has not answered"), std::string::npos) << lost->status();
+  EXPECT_EQ(lost->result->executed, rpc::Executed::kMaybe);
 }
 
 TEST(SimpleToken, IsRefusedOnlyIfNoEtcdMemberKnowsIt) {

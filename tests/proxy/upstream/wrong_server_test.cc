@@ -294,7 +294,12 @@ TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {
   EXPECT_GT(cluster.started("m4:1"), 2);
   EXPECT_GT(cluster.statuses[kOther], 0);
   EXPECT_EQ(cluster.started(kOther), 0);
-  EXPECT_EQ(streams.back().code(), StatusCode::kUnavailable);
+  cluster.rig.sim.advance(10'000);
+  for (const Recorder& stream : streams) EXPECT_FALSE(stream.finished()) << stream.status();
+  EXPECT_EQ(cluster.started(kOther), 0);
+  route({"m4:1"});
+  cluster.rig.sim.advance(10'000);
+  EXPECT_EQ(cluster.started("m4:1"), std::ssize(streams));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "member/membership/history_file.h"
 #include "proto/rpc.pb.h"
+#include "tests/sim/system/stalled_member.h"
 
 namespace gatehouse::system_sim {
 namespace {
@@ -213,6 +214,20 @@ void wrong_backend_of_a_load_balancer(Deployment& deployment) {
   other.observe_and_finish();
 }
 
+// As with HAProxy's leastconn, every new connection reaches the wrong backend.
+void preferred_wrong_backend(Deployment& deployment) {
+  World& world = deployment.world();
+  Sockets& sockets = world.kernel.sockets();
+  OtherCluster other(deployment);
+  deployment.wait(2500);
+  world.promised_from_ms = kNever;
+  const HostId address = world.members.front().host();
+  sockets.balance_address(address, {OtherCluster::kHost});
+  for (const ProxyHost& proxy : world.proxies) sockets.reset_any_connection(proxy.host(), address);
+  deployment.wait(15'000);
+  other.observe_and_finish();
+}
+
 // Clients may pause no longer than with a list of endpoints and default flags.
 void frozen_member(Deployment& deployment) {
   World& world = deployment.world();
@@ -305,6 +320,10 @@ AddressIncident choose_address_incident(uint64_t number) {
         .members = 3,
         .sole_endpoint = kSharedName,
         .proxy_flag = "--health-check-interval=10s"}},
+      {"stalled member", stalled_member, kThree},
+      {"preferred wrong backend",
+       preferred_wrong_backend,
+       {.lease_ttl_s = 60, .members = 1, .sole_endpoint = "host-1", .proxy_flag = "--threads=4"}},
   };
   return kAll[number % std::size(kAll)];
 }
