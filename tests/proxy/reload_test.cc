@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/log/capture.h"
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/log_capture.h"
 
 namespace gatehouse::proxy {
 namespace {

@@ -45,7 +45,6 @@ ROWS = {
     "common/net": f"{REQUEST_PATH} e2e/tls e2e/wildcards e2e/socket_activation e2e/gateway network/brief",
     "common/otlp": "e2e/secrets",
     "common/rpc": f"{HTTP} {MEMORY} e2e/proxy_faults e2e/slow_transfers e2e/upstreams conformance/member-grpc-etcd-3.7",
-    "common/sim": "sim/*",
     "common/tls": "e2e/tls e2e/certificate_* e2e/renewal e2e/credentials",
     "common/trace": "e2e/debug_pages",
     "common/web": f"{ROUTES} e2e/rest_web",

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "common/env/entropy.h"
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/network.h"
 #include "tests/sim/plan.h"

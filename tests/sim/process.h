@@ -13,9 +13,6 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/background_pool.h"
-#include "common/sim/executor.h"
-#include "common/sim/file_system.h"
 #include "member/alarm/alarm_store.h"
 #include "member/auth/store.h"
 #include "member/lease/lessor.h"
@@ -25,6 +22,9 @@
 #include "member/replica/replica.h"
 #include "member/replica/storage.h"
 #include "member/watch/feed.h"
+#include "tests/common/sim/background_pool.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/file_system.h"
 #include "tests/sim/plan.h"
 
 namespace gatehouse::sim {

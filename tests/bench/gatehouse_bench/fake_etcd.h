@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "common/http/http2.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::bench {
 

@@ -4,10 +4,10 @@
 
 #include <memory>
 
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "tests/bench/gatehouse_bench/fake_etcd.h"
 #include "tests/bench/gatehouse_bench/worker.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::bench {
 namespace {

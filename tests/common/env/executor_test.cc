@@ -9,8 +9,8 @@
 #include <thread>
 #include <vector>
 
-#include "common/sim/executor.h"
 #include "tests/common/seed.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::env {
 namespace {

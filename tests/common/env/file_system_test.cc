@@ -1,5 +1,5 @@
 // What every FileSystem promises, on the disk and in the simulation alike.
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

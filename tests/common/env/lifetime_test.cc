@@ -6,7 +6,7 @@
 #include <thread>
 #include <vector>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::env {
 namespace {

@@ -11,7 +11,7 @@
 #include <cstring>
 #include <string>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::env {
 namespace {

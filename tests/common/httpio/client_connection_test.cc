@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "common/httpio/server_worker.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::httpio {
 

@@ -10,8 +10,8 @@
 
 #include "common/base/check.h"
 #include "common/httpio/server_worker.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::httpio {
 namespace {

@@ -15,10 +15,10 @@
 #include "common/http/http2.h"
 #include "common/httpio/server_worker.h"
 #include "common/net/tls_stream.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/loop/support.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::httpio::testing {
 

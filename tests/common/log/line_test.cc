@@ -5,9 +5,9 @@
 #include <limits>
 #include <random>
 
-#include "common/log/capture.h"
 #include "common/log/log.h"
 #include "tests/common/seed.h"
+#include "tests/common/sim/log_capture.h"
 
 namespace gatehouse::log {
 namespace {

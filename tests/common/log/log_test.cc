@@ -5,7 +5,7 @@
 
 #include <thread>
 
-#include "common/log/capture.h"
+#include "tests/common/sim/log_capture.h"
 
 namespace gatehouse::log {
 namespace {

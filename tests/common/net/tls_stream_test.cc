@@ -5,10 +5,10 @@
 
 #include <optional>
 
-#include "common/sim/background_pool.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "tests/common/loop/support.h"
+#include "tests/common/sim/background_pool.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/common/tls/session_pair.h"
 
 namespace gatehouse::net {

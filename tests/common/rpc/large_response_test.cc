@@ -9,7 +9,7 @@
 #include "common/rpc/framing.h"
 #include "common/rpc/memory_budget.h"
 #include "common/rpc/parts.h"
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::rpc {
 namespace {

@@ -15,9 +15,9 @@
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
 #include "common/rpc/subchannel.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "tests/common/rpc/echo_service.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::rpc::testing {
 

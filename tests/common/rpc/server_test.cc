@@ -9,8 +9,8 @@
 
 #include "common/rpc/framing.h"
 #include "common/rpc/gzip.h"
-#include "common/sim/executor.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::rpc {
 namespace {

@@ -1,4 +1,4 @@
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 #include <gtest/gtest.h>
 

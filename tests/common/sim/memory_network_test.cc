@@ -1,4 +1,4 @@
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/memory_network.h"
 
 #include <gtest/gtest.h>
 
@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "common/loop/loop_threads.h"
-#include "common/sim/executor.h"
 #include "tests/common/loop/support.h"
 #include "tests/common/seed.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::net {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::trace {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "common/rpc/gzip.h"
-#include "common/sim/executor.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::web {
 namespace {

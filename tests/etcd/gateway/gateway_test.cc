@@ -9,10 +9,10 @@
 
 #include "common/rpc/local_target.h"
 #include "common/rpc/typed.h"
-#include "common/sim/executor.h"
 #include "common/websocket/frames.h"
 #include "proto/rpc.pb.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 #include "tests/common/websocket/client_frame.h"
 
 namespace gatehouse::gateway {

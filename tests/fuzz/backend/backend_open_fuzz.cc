@@ -8,11 +8,11 @@
 #include <string_view>
 
 #include "common/base/check.h"
-#include "common/sim/file_system.h"
 #include "member/backend/backend.h"
 #include "member/backend/page.h"
 #include "member/backend/salvage.h"
 #include "member/backend/validate.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::backend {
 namespace {

@@ -20,8 +20,6 @@
 #include "common/env/paced_work.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/local_target.h"
-#include "common/sim/background_pool.h"
-#include "common/sim/file_system.h"
 #include "etcd/concurrency/election.h"
 #include "etcd/concurrency/lock.h"
 #include "member/api/gate.h"
@@ -29,6 +27,8 @@
 #include "member/api/watch.h"
 #include "member/membership/ids.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/background_pool.h"
+#include "tests/common/sim/file_system.h"
 #include "tests/sim/process.h"
 
 namespace {

@@ -8,8 +8,8 @@
 #include "common/base/check.h"
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
-#include "common/sim/file_system.h"
 #include "proxy/mirror/copy_file.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::mirror {
 namespace {

@@ -11,8 +11,8 @@
 #include "common/base/check.h"
 #include "common/rpc/gzip.h"
 #include "common/rpc/server.h"
-#include "common/sim/executor.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 
 namespace {
 

@@ -9,10 +9,10 @@
 #include "common/base/check.h"
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
-#include "common/sim/file_system.h"
 #include "member/wal/log.h"
 #include "member/wal/record.h"
 #include "member/wal/salvage.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::wal {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "common/base/check.h"
 #include "common/env/entropy.h"
-#include "common/sim/executor.h"
 #include "member/api/watch.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 #include "tests/member/watch/fake_store.h"
 
 using namespace gatehouse;

@@ -10,9 +10,9 @@
 
 #include "common/rpc/gzip.h"
 #include "common/rpc/local_target.h"
-#include "common/sim/executor.h"
 #include "tests/common/rpc/echo_service.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::admin {
 namespace {

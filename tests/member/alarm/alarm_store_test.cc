@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "common/env/entropy.h"
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::alarm {
 namespace {

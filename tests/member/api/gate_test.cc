@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/sim/executor.h"
 #include "tests/common/rpc/fake_stream.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::api {
 namespace {

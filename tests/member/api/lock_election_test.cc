@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "common/rpc/local_target.h"
-#include "common/sim/executor.h"
 #include "etcd/concurrency/election.h"
 #include "etcd/concurrency/lock.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
+#include "tests/common/sim/executor.h"
 #include "tests/member/api/fake_etcd.h"
 
 namespace gatehouse::api {

@@ -10,8 +10,8 @@
 #include <string>
 #include <utility>
 
-#include "common/sim/executor.h"
 #include "etcd/key_value.h"
+#include "tests/common/sim/executor.h"
 #include "tests/member/backend/cold_cache.h"
 #include "tests/member/mvcc/store_for_test.h"
 

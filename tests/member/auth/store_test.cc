@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "common/sim/file_system.h"
 #include "etcd/errors.h"
 #include "member/schema/meta.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::auth {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::autopilot {
 namespace {

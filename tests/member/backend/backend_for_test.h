@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/file_system.h"
 #include "member/backend/backend.h"
 #include "member/backend/validate.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::backend {
 

@@ -4,11 +4,11 @@
 #include <optional>
 #include <set>
 
-#include "common/sim/file_system.h"
 #include "member/backup/reader/snapshot_reader.h"
 #include "member/backup/writer/maintainer.h"
 #include "member/backup/writer/snapshot_uploader.h"
 #include "member/schema/meta.h"
+#include "tests/common/sim/file_system.h"
 #include "tests/member/backup/support.h"
 
 namespace gatehouse::backup {

@@ -7,9 +7,9 @@
 #include <memory>
 #include <utility>
 
-#include "common/sim/file_system.h"
 #include "member/backend/backend.h"
 #include "member/lease/lessor.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::lease {
 

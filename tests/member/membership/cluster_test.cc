@@ -4,7 +4,7 @@
 
 #include <thread>
 
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::membership {
 namespace {

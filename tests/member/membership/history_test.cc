@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "common/sim/file_system.h"
 #include "member/history/open_history.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::membership {
 namespace {

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "common/sim/file_system.h"
 #include "etcd/key_range.h"
 #include "member/mvcc/store.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::mvcc {
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/sim/executor.h"
 #include "etcd/errors.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::member {
 namespace {

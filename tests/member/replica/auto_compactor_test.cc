@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::replica {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::replica {
 namespace {

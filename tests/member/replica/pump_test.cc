@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::replica {
 namespace {

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "common/codec/fixed.h"
-#include "common/sim/file_system.h"
 #include "member/replica/storage.h"
 #include "member/schema/meta.h"
 #include "member/snap/snap.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::replica {
 namespace {

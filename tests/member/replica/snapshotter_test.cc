@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/sim/file_system.h"
 #include "member/replica/storage.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::replica {
 namespace {

@@ -6,8 +6,6 @@
 #include <memory>
 #include <utility>
 
-#include "common/sim/executor.h"
-#include "common/sim/file_system.h"
 #include "member/alarm/alarm_store.h"
 #include "member/apply/applier.h"
 #include "member/auth/store.h"
@@ -15,6 +13,8 @@
 #include "member/membership/cluster.h"
 #include "member/mvcc/store.h"
 #include "member/watch/feed.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::replica {
 

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "common/sim/file_system.h"
 #include "member/apply/request.h"
 #include "member/membership/ids.h"
 #include "member/replica/inherited_log.h"
 #include "member/schema/meta.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::replica {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "common/codec/crc32c.h"
 #include "common/codec/varint.h"
-#include "common/sim/file_system.h"
 #include "member/wal/purge.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::snap {
 namespace {

@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "common/httpio/server_worker.h"
-#include "common/log/capture.h"
 #include "common/metrics/metrics.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "member/transport/peer_port.h"
 #include "member/transport/transport.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/log_capture.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/member/transport/messages.h"
 
 namespace gatehouse::transport::testing {

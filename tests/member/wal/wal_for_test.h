@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/file_system.h"
 #include "member/wal/log.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::wal {
 

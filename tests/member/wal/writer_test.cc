@@ -7,7 +7,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 #include "tests/member/wal/wal_for_test.h"
 
 namespace gatehouse::wal {

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "common/env/entropy.h"
-#include "common/sim/executor.h"
 #include "member/watch/feed.h"
 #include "member/watch/group.h"
 #include "member/watch/stream.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/sim/executor.h"
 #include "tests/member/watch/fake_store.h"
 
 namespace gatehouse::watch::testing {

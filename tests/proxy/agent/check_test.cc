@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/proxy/agent/fake_commands.h"
 
 namespace gatehouse::agent {

@@ -10,9 +10,9 @@
 #include "common/rpc/local_target.h"
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
-#include "common/sim/executor.h"
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::agent::testing {
 

@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "proxy/agent/registration/local_services.h"
 #include "proxy/dns/kept_records.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/proxy/agent/fake_cluster.h"
 #include "tests/proxy/agent/fake_commands.h"
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "common/log/capture.h"
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/log_capture.h"
 #include "tests/proxy/agent/fake_cluster.h"
 
 namespace gatehouse::agent {

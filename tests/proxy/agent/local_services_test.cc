@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "common/log/capture.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "etcd/services/listing.h"
 #include "proxy/dns/service.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/log_capture.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/proxy/agent/fake_cluster.h"
 #include "tests/proxy/agent/fake_commands.h"
 

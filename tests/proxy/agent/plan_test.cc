@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "common/log/capture.h"
+#include "tests/common/sim/log_capture.h"
 
 namespace gatehouse::agent {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "common/codec/fixed.h"
 #include "common/rpc/local_target.h"
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
 #include "tests/common/loop/support.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/proxy/dns/names_for_test.h"
 #include "tests/proxy/dns/response_text.h"
 

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::dns {
 namespace {

@@ -6,8 +6,8 @@
 #include <map>
 
 #include "common/rpc/local_target.h"
-#include "common/sim/executor.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::dns {
 namespace {

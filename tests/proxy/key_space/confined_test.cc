@@ -7,8 +7,8 @@
 #include <string>
 
 #include "common/rpc/local_target.h"
-#include "common/sim/executor.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::key_space {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/proxy/layer4/party_for_test.h"
 
 namespace gatehouse::layer4 {

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
-#include "common/sim/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/memory_network.h"
 #include "tests/proxy/layer4/party_for_test.h"
 
 namespace gatehouse::layer4 {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "common/sim/file_system.h"
 #include "proto/kv.pb.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::mirror {
 namespace {

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/sim/executor.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::mirror {
 namespace {

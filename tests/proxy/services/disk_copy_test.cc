@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "common/loop/loop_threads.h"
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 #include "tests/proxy/services/fake_member.h"
 #include "tests/proxy/services/small_proxy.h"
 

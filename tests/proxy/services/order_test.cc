@@ -9,8 +9,8 @@
 
 #include "common/base/protobuf_text.h"
 #include "common/rpc/local_target.h"
-#include "common/sim/executor.h"
 #include "proto/rpc.pb.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::services {
 namespace {

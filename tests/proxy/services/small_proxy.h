@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "common/log/capture.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/local_target.h"
 #include "common/rpc/typed.h"
@@ -13,6 +12,7 @@
 #include "proxy/mirror/keeper.h"
 #include "proxy/services/services.h"
 #include "tests/common/rpc/rig.h"
+#include "tests/common/sim/log_capture.h"
 
 namespace gatehouse::services::testing {
 

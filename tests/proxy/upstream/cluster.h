@@ -9,13 +9,13 @@
 #include <utility>
 #include <vector>
 
-#include "common/log/capture.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 #include "proxy/upstream/upstream.h"
 #include "tests/common/rpc/rig.h"
+#include "tests/common/sim/log_capture.h"
 #include "tests/proxy/upstream/backlog_dialer.h"
 
 namespace gatehouse::upstream::testing {

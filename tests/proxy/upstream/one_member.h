@@ -4,12 +4,12 @@
 #include <memory>
 #include <string>
 
-#include "common/log/capture.h"
 #include "common/metrics/metrics.h"
 #include "common/rpc/typed.h"
 #include "proto/rpc.pb.h"
 #include "proxy/upstream/upstream.h"
 #include "tests/common/rpc/rig.h"
+#include "tests/common/sim/log_capture.h"
 
 namespace gatehouse::upstream::testing {
 

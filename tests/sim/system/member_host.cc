@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "common/sim/executor.h"
 #include "member/node.h"
+#include "tests/common/sim/executor.h"
 
 namespace gatehouse::system_sim {
 namespace {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "common/log/log.h"
-#include "common/sim/file_system.h"
 #include "proxy/agent/declarations/declared_files.h"
+#include "tests/common/sim/file_system.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/program.h"
 

@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "common/sim/file_system.h"
 #include "member/replica/storage.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::system_sim {
 

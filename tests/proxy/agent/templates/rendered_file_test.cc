@@ -8,9 +8,9 @@
 #include <fstream>
 
 #include "common/env/whole_file.h"
-#include "common/log/capture.h"
-#include "common/sim/executor.h"
 #include "proxy/agent/templates/file_group.h"
+#include "tests/common/sim/executor.h"
+#include "tests/common/sim/log_capture.h"
 #include "tests/proxy/agent/fake_commands.h"
 
 namespace gatehouse::templates {

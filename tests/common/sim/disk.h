@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "common/env/file_system.h"
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 namespace gatehouse::env::sim {
 

@@ -1,4 +1,4 @@
-#include "common/log/capture.h"
+#include "tests/common/sim/log_capture.h"
 
 #include <algorithm>
 #include <deque>

@@ -1,4 +1,4 @@
-#include "common/sim/memory_stream.h"
+#include "tests/common/sim/memory_stream.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/memory_network.h"
 
 #include <algorithm>
 #include <map>
@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/sim/memory_stream.h"
+#include "tests/common/sim/memory_stream.h"
 
 namespace gatehouse::net {
 

@@ -11,7 +11,7 @@
 #include "common/env/byte_stream.h"
 #include "common/env/entropy.h"
 #include "common/env/executor.h"
-#include "common/sim/memory_network.h"
+#include "tests/common/sim/memory_network.h"
 
 namespace gatehouse::net {
 

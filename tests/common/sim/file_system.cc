@@ -1,11 +1,11 @@
-#include "common/sim/file_system.h"
+#include "tests/common/sim/file_system.h"
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 
 #include "common/env/file_error.h"
-#include "common/sim/disk.h"
+#include "tests/common/sim/disk.h"
 
 namespace gatehouse::env {
 

@@ -1,4 +1,4 @@
-#include "common/sim/executor.h"
+#include "tests/common/sim/executor.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "common/sim/disk.h"
+#include "tests/common/sim/disk.h"
 
 #include <sys/mman.h>
 
