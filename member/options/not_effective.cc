@@ -21,6 +21,12 @@ constexpr NotEffective kNotYetEffective[] = {
     {"backend-bbolt-freelist-type", "", Then::kTell, "the backend is not bbolt"},
 };
 
+// A gate that changes nothing when it is set to other than its default.
+struct GateNotEffective {
+  bool FeatureGates::*gate;
+  std::string_view because;
+};
+
 constexpr GateNotEffective kGatesNotYetEffective[] = {
     {&FeatureGates::stop_grpc_service_on_defrag, "a member serves while it is defragmented"},
     {&FeatureGates::fast_lease_keep_alive, "lease renewals do not use ReadIndex"},
@@ -40,7 +46,6 @@ std::map<std::string, std::string> default_texts(const config::Schema& schema) {
 }  // namespace
 
 std::span<const NotEffective> not_yet_effective() { return kNotYetEffective; }
-std::span<const GateNotEffective> gates_not_yet_effective() { return kGatesNotYetEffective; }
 
 void find_not_effective(const config::Schema& schema, const OptionValues& values,
                         const FeatureGates& gates, std::vector<std::string>* told,

@@ -24,15 +24,8 @@ struct NotEffective {
 };
 std::span<const NotEffective> not_yet_effective();
 
-// A gate that is set to other than its default and changes nothing.
-struct GateNotEffective {
-  bool FeatureGates::*gate;
-  std::string_view because;
-};
-std::span<const GateNotEffective> gates_not_yet_effective();
-
-// What of the two lists applies: "--enable-pprof: <because>", appended to `told`, or to `mistakes`
-// where it is to be refused.
+// Appends "--enable-pprof: <because>" to `told` for each such option or feature gate that is set, or
+// to `mistakes` if it must be refused.
 class OptionValues;
 void find_not_effective(const config::Schema& schema, const OptionValues& values,
                         const FeatureGates& gates, std::vector<std::string>* told,
