@@ -99,13 +99,10 @@ Worker::Worker(loop::EventLoop& loop, Shared& shared, const WorkerOptions& optio
       lock_(local_, [&shared] { return !shared.state.cluster.all_current(); }),
       election_(local_, [&shared] { return !shared.state.cluster.all_current(); }),
       cluster_status_(loop, with_passwords_, shared.transcoder, shared.ask_peers),
-      gateway_(options.rest
-                   ? std::make_unique<gateway::Gateway>(
-                         loop,
-                         [this](const transcode::Route&) -> rpc::CallTarget& { return local_; },
-                         tokens_, shared.transcoder, shared.gateway_metrics, options.gateway,
-                         shared.cors)
-                   : nullptr),
+      gateway_(options.rest ? std::make_unique<gateway::Gateway>(
+                                  loop, local_, tokens_, shared.transcoder, shared.gateway_metrics,
+                                  options.gateway, shared.cors)
+                            : nullptr),
       v2_(options.v2
               ? std::make_unique<v2keys::Service>(loop, local_, tokens_, *options.v2, shared.cors)
               : nullptr),

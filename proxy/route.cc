@@ -128,24 +128,13 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           shared.logger, shared.upstream_metrics),
       keep_alives_(upstream_, options.services.limits, shared.mirror_metrics),
       from_mirrors_(shared.mirrors, upstream_, shared.mirror_metrics, options.services.limits),
-      rest_targets_(upstream_),
       local_(server_, loop),
-      gateway_(
-          loop,
-          [this, knows = shared.mirrors.any() || !options.key_namespace.empty() || shared.order ||
-                         tracer != nullptr](const transcode::Route& route) -> rpc::CallTarget& {
-            const bool lasts = route.streaming != transcode::Streaming::kUnary ||
-                               etcd::is_lasting_method(route.grpc_path) ||
-                               waits_for_other_clients(route.grpc_path);
-            if (knows || lasts) return local_;
-            return recorder_.in_front_of(rest_targets_.target_for(route));
-          },
-          tokens_, shared.process.transcoder, shared.gateway_metrics,
-          [&] {
-            gateway::Limits limits = options.gateway;
-            limits.background = &shared.process.background;
-            return limits;
-          }()),
+      gateway_(loop, local_, tokens_, shared.process.transcoder, shared.gateway_metrics,
+               [&] {
+                 gateway::Limits limits = options.gateway;
+                 limits.background = &shared.process.background;
+                 return limits;
+               }()),
       own_calls_(upstream_, {.repeat = upstream::Repeat::kNever, .own = true}),
       own_watches_(upstream_, {.stream = true, .repeat = upstream::Repeat::kNever, .own = true}),
       http_dialer_(upstream_,

@@ -38,7 +38,6 @@
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
 #include "proxy/registration/roster.h"
-#include "proxy/rest/targets.h"
 #include "proxy/services/services.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/endpoint_table.h"
@@ -172,10 +171,6 @@ class Route {
   services::FromMirrors from_mirrors_;
   std::optional<mirror::Keeper> keeper_;  // of the loop that feeds them
   std::optional<locks::CertificateLocks> certificate_locks_;
-  rest::Targets rest_targets_;
-  // The gateway's calls go to our own services where these know more than the members: there are
-  // mirrors, a namespace, an order or spans, or the call lasts: a stream is to outlast its member,
-  // and all of them end with the proxy.
   rpc::LocalTarget local_;
   etcd::TokenCache tokens_{local_, options_.shared_tokens};
   etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};

@@ -113,19 +113,19 @@ void RouteInfo::count(int status) const {
   }
 }
 
-Gateway::Gateway(env::Executor& executor, const TargetFor& target_for, etcd::TokenCache& tokens,
+Gateway::Gateway(env::Executor& executor, rpc::CallTarget& target, etcd::TokenCache& tokens,
                  const transcode::Transcoder& transcoder, const Metrics& metrics, Limits limits,
                  const web::Cors& cors)
     : executor_(executor),
       transcoder_(transcoder),
       metrics_(metrics),
       limits_(limits),
-      cors_(cors) {
+      cors_(cors),
+      target_(executor, target, tokens) {
   for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
-    const auto target = targets_.try_emplace(route.grpc_path, executor, target_for(route), tokens);
-    routes_.try_emplace(&route, route, target.first->second, metrics_);
+    routes_.try_emplace(&route, route, target_, metrics_);
   }
-  routes_.try_emplace(&key_route(), key_route(), any_method_, metrics_);
+  routes_.try_emplace(&key_route(), key_route(), target_, metrics_);
 }
 
 template <typename Start>
@@ -174,7 +174,7 @@ std::unique_ptr<http::StreamHandler> Gateway::start(http::ServerStream& stream) 
   }
   if (asks_to_watch(stream.request())) {
     return with_context(stream, post_for(stream.request()), [this](Context context) {
-      return start_watch_get(std::move(context), any_method_);
+      return start_watch_get(std::move(context), target_);
     });
   }
   return start_request(stream, /*chunked=*/stream.http_major() == 1);

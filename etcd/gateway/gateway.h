@@ -11,7 +11,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -82,11 +81,8 @@ struct Limits {
 
 class Gateway {
  public:
-  // Where a route's calls go; asked once for each route. It must outlive the gateway.
-  using TargetFor = std::function<rpc::CallTarget&(const transcode::Route& route)>;
-
-  // For one loop, on which the targets live too. All that is referred to must outlive it.
-  Gateway(env::Executor& executor, const TargetFor& target_for, etcd::TokenCache& tokens,
+  // For one loop, on which the target lives too. All that is referred to must outlive it.
+  Gateway(env::Executor& executor, rpc::CallTarget& target, etcd::TokenCache& tokens,
           const transcode::Transcoder& transcoder, const Metrics& metrics, Limits limits,
           const web::Cors& cors = web::Cors::any());
 
@@ -94,16 +90,6 @@ class Gateway {
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream);
 
  private:
-  // Sends each call to the target of its method, for paths that use several methods.
-  struct AnyMethod final : rpc::CallTarget {
-    explicit AnyMethod(Gateway& gateway) : owner(gateway) {}
-    std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
-                                           rpc::ClientHandler& handler) override {
-      return owner.targets_.at(path).start(path, options, handler);
-    }
-    Gateway& owner;
-  };
-
   std::unique_ptr<http::StreamHandler> start_request(http::ServerStream& stream, bool chunked);
   // Passes the request's Context to `start`, or refuses it. `head` stands for the stream's own.
   template <typename Start>
@@ -116,8 +102,7 @@ class Gateway {
   const Metrics& metrics_;
   const Limits limits_;
   const web::Cors& cors_;
-  std::unordered_map<std::string_view, etcd::PasswordTarget> targets_;  // by gRPC path
-  AnyMethod any_method_{*this};
+  etcd::PasswordTarget target_;
   std::unordered_map<const transcode::Route*, RouteInfo> routes_;
 };
 

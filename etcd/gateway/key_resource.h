@@ -17,7 +17,6 @@ namespace gatehouse::gateway {
 // Below the version prefix, like transcode::Route::path.
 inline constexpr std::string_view kKeyResourcePath = "/key";
 
-// `context.info.target` must accept all of the calls above.
 std::unique_ptr<http::StreamHandler> start_key_resource(Context context);
 
 }  // namespace gatehouse::gateway

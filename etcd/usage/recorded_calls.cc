@@ -1,11 +1,10 @@
-// The two decorators that feed a CallRecord: of a server's call, and of a call to a member.
+// The decorator of a server's call that feeds a CallRecord.
 #include <cstring>
 #include <utility>
 #include <vector>
 
 #include "etcd/errors.h"
 #include "etcd/usage/call_record.h"
-#include "etcd/usage/forwarded.h"
 #include "etcd/usage/recorder.h"
 
 namespace gatehouse::usage {
@@ -84,68 +83,6 @@ class RecordedServerCall final : public rpc::ServerHandler, private rpc::ServerC
   std::unique_ptr<rpc::ServerHandler> handler_;
 };
 
-class RecordedClientCall final : public rpc::ClientCall, private rpc::ClientHandler {
- public:
-  RecordedClientCall(Recorder& recorder, rpc::CallTarget& members, std::string_view path,
-                     rpc::CallOptions options, rpc::ClientHandler& handler)
-      : handler_(handler),
-        metadata_(std::move(options.metadata)),
-        peer_(options.peer != nullptr ? *options.peer : env::PeerInfo()),
-        record_(recorder, recorder.method_info(path), metadata_, peer_) {
-    options.metadata = forwarded_metadata(metadata_, peer_.address);
-    call_ = members.start(path, options, *this);
-  }
-
-  void send(std::string_view message) override {
-    record_.on_request(message);
-    call_->send(message);
-  }
-  bool can_send() const override { return call_->can_send(); }
-  void half_close() override { call_->half_close(); }
-  void want_message() override { call_->want_message(); }
-
- private:
-  // The handler may destroy this call, so it is always called last.
-  void on_initial_metadata(const rpc::Metadata& initial) override {
-    handler_.on_initial_metadata(initial);
-  }
-  void on_message(std::string_view message) override {
-    record_.on_response(message);
-    handler_.on_message(message);
-  }
-  bool accepts_parts() const override { return handler_.accepts_parts(); }
-  void on_part(std::string_view bytes, size_t remaining) override {
-    record_.on_response_part(bytes);
-    handler_.on_part(bytes, remaining);
-  }
-  void on_can_send() override { handler_.on_can_send(); }
-  void on_finish(const rpc::CallResult& result) override {
-    record_.on_finish(result.status);
-    handler_.on_finish(result);
-  }
-
-  rpc::ClientHandler& handler_;
-  const rpc::Metadata metadata_;
-  const env::PeerInfo peer_;
-  CallRecord record_;
-  std::unique_ptr<rpc::ClientCall> call_;
-};
-
-class RecordedTarget final : public rpc::CallTarget {
- public:
-  RecordedTarget(Recorder& recorder, rpc::CallTarget& members)
-      : recorder_(recorder), members_(members) {}
-
-  std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
-                                         rpc::ClientHandler& handler) override {
-    return std::make_unique<RecordedClientCall>(recorder_, members_, path, options, handler);
-  }
-
- private:
-  Recorder& recorder_;
-  rpc::CallTarget& members_;
-};
-
 }  // namespace
 
 void Recorder::attach_to(rpc::Server& server, canonical::Purpose purpose) {
@@ -162,12 +99,6 @@ void Recorder::attach_to(rpc::Server& server, canonical::Purpose purpose) {
       return std::make_unique<RecordedServerCall>(*this, info, call, inner, schema, use);
     };
   });
-}
-
-rpc::CallTarget& Recorder::in_front_of(rpc::CallTarget& members) {
-  std::unique_ptr<rpc::CallTarget>& target = targets_[&members];
-  if (!target) target = std::make_unique<RecordedTarget>(*this, members);
-  return *target;
 }
 
 }  // namespace gatehouse::usage

@@ -11,13 +11,10 @@
 #pragma once
 
 #include <functional>
-#include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "common/rpc/client.h"
 #include "common/rpc/server.h"
 #include "etcd/canonical/encoding.h"
 #include "etcd/usage/audit_log.h"
@@ -49,9 +46,6 @@ class Recorder {
   // Records the methods that the server has now, except gRPC's health checks and reflection.
   // Their handlers receive canonical requests only; a malformed one fails the call.
   void attach_to(rpc::Server& server, canonical::Purpose purpose);
-  // For a proxy's calls that bypass its server: a target that records them and forwards the address
-  // of CallOptions::peer. It lives as long as the recorder.
-  rpc::CallTarget& in_front_of(rpc::CallTarget& members);
 
   // The result is valid until the next call.
   std::string_view user_of(const rpc::Metadata& metadata, const env::PeerInfo& peer);
@@ -70,7 +64,6 @@ class Recorder {
   RecentTokens users_{kCachedTokens};  // avoids the locks behind `identify`
   std::string last_user_;
   NameMap<MethodInfo> methods_;
-  std::map<rpc::CallTarget*, std::unique_ptr<rpc::CallTarget>> targets_;
 };
 
 }  // namespace gatehouse::usage

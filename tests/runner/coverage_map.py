@@ -104,7 +104,6 @@ ROWS = {
                     "e2e/auth_changes_defaults e2e/slow_transfers conformance/mirror-*",
     "proxy/options": f"{FLAGS} e2e/routes",
     "proxy/registration": SERVICES,
-    "proxy/rest": f"{REQUEST_PATH} {REST}",
     "proxy/services": f"{REQUEST_PATH} e2e/*mirror* e2e/proxy_* e2e/watch_contract e2e/auth_streams e2e/auth_changes* "
                       "e2e/upstreams conformance/cluster-mirror-*",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",

@@ -122,7 +122,7 @@ class GatewayTest : public ::testing::Test {
   transcode::Transcoder transcoder_;
   etcd::TokenCache tokens_{target_};
   Gateway gateway_{
-      sim_,     [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
+      sim_,     target_,
       tokens_,  transcoder_,
       metrics_, {.max_send_bytes = 1000, .max_receive_bytes = 1 << 20, .max_body_bytes = 2000}};
   rpc::Metadata metadata_;

@@ -97,13 +97,7 @@ class RouterTest : public ::testing::Test {
   env::BackgroundThreads background_;
   gateway::Metrics gateway_metrics_{registry_, "gatehouse_member_rest"};
   web::Cors cors_{{"*"}};
-  gateway::Gateway gateway_{sim_,
-                            [this](const transcode::Route&) -> rpc::CallTarget& { return target_; },
-                            tokens_,
-                            transcoder_,
-                            gateway_metrics_,
-                            {},
-                            cors_};
+  gateway::Gateway gateway_{sim_, target_, tokens_, transcoder_, gateway_metrics_, {}, cors_};
   Metrics metrics_{registry_};
   debug::Pages pages_{{{"one", "what it shows"}}};
   Access access_;
