@@ -51,15 +51,13 @@ class Failover(Case):
 
     def test_a_leader_that_ends_hands_over(self):
         members = self.members(3)
+        support.prevent_elections(members)
         leader = members.leader()
         term = members.status(leader)["raftTerm"]
         follower = next(member for member in members if member is not leader)
         leader.process.send_signal(signal.SIGTERM)
-        begun = time.monotonic()
-        wait_for(lambda: Rest(follower)("/v3/maintenance/status", {})["raftTerm"] != str(term), "the next term")
-        support.put_many(follower, 1)  # not by etcdctl, whose start would count
-        # An election would have taken an election timeout, and then some.
-        self.assertLess(time.monotonic() - begun, 0.4)
+        wait_for(lambda: Rest(follower)("/v3/maintenance/status", {})["raftTerm"] != str(term), "the handover", support.CALL_TIMEOUT_S)
+        support.put_many(follower, 1)
         leader.process.wait(support.CALL_TIMEOUT_S)
         self.assertEqual(members.status(members.leader())["raftTerm"], term + 1)
 

@@ -62,7 +62,8 @@ class Restart(Case):
         members.assert_same()
 
     def test_leadership_goes_to_a_member_that_is_there(self):
-        members = self.members(5, "--election-timeout=4000")
+        members = self.members(5)
+        support.prevent_elections(members)
         for end in (lambda member: member.kill(), lambda member: member.process.send_signal(signal.SIGTERM)):
             leader = members.leader()
             # Of those that have as much of the log the first is asked.
@@ -70,15 +71,15 @@ class Restart(Case):
             through = next(member for member in members if member not in (leader, gone))
             end(gone)
             leader.process.send_signal(signal.SIGTERM)
-            began = time.monotonic()
-            wait_for(lambda through=through: etcdctl(through, "put", "a", "b")[0] == 0, "a write")
-            self.assertLess(time.monotonic() - began, 2, "an election")
+            leader.process.wait(support.CALL_TIMEOUT_S)
+            wait_for(lambda through=through: etcdctl(through, "put", "a", "b")[0] == 0, "a write", support.CALL_TIMEOUT_S)
             for member in (gone, leader):
                 member.stop()
                 member.start()
 
     def test_an_heir_that_is_stopped_during_its_election_passes_leadership_on(self) -> None:
-        members = self.members(5, "--election-timeout=4000")
+        members = self.members(5)
+        support.prevent_elections(members)
         for delay_ms in (0.2, 0.4, 0.6, 0.8, 1, 1.3, 1.6, 2):  # some are before its election, some after
             leader = members.leader()
             heir = min(members.followers(), key=lambda member: int(members.id_of(member), 16))
@@ -86,9 +87,9 @@ class Restart(Case):
             leader.process.send_signal(signal.SIGTERM)
             time.sleep(delay_ms / 1000)
             heir.process.send_signal(signal.SIGTERM)
-            began = time.monotonic()
-            wait_for(lambda through=through: etcdctl(through, "put", "a", "b")[0] == 0, "a write")
-            self.assertLess(time.monotonic() - began, 2, f"an election, {delay_ms} ms")
+            for member in (heir, leader):
+                member.process.wait(support.CALL_TIMEOUT_S)
+            wait_for(lambda through=through: etcdctl(through, "put", "a", "b")[0] == 0, f"a write, {delay_ms} ms", support.CALL_TIMEOUT_S)
             for member in (heir, leader):
                 member.stop()
                 member.start()

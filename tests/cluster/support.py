@@ -50,6 +50,14 @@ def put_many(member, count, prefix="k", size=100):
     rest.close()
 
 
+def prevent_elections(members):
+    """Restarts the members with an election timeout beyond CALL_TIMEOUT_S. Within that time, only a handover gives a new leader."""
+    for member in members:
+        member.stop()
+        member.argv.append("--election-timeout=50000")
+        member.start()
+
+
 def without_first_start(argv):
     """A member's command without the flags that mean something on its first start only."""
     at = [i for i, word in enumerate(argv) if word.startswith("--initial-")]  # each has its value in the word behind it

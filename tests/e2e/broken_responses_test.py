@@ -11,7 +11,6 @@ import socket
 import ssl
 import struct
 import subprocess
-import time
 
 from tests.e2e import h2, support
 from tests.e2e.auth_support import AuthCase
@@ -242,13 +241,12 @@ class Stopping(BrokenCase):
         self.assertTrue(download.finish().kvs[0].value == value)
 
     def test_idle_clients_do_not_delay_the_member(self):
-        member, = self.members()
+        member, = self.members(1, "--election-timeout=50000")  # it would wait 105 s for a call
         Download(self, member).finish()
         self.rest_list(port_of(member)).read()
         self.addCleanup(support.RestWatch(port_of(member), "k").close)
-        began = time.monotonic()
-        member.stop()
-        self.assertLess(time.monotonic() - began, 4)
+        member.process.terminate()
+        member.process.wait(cluster.STOP_TIMEOUT_S)
 
 
 if __name__ == "__main__":

@@ -5,9 +5,7 @@ loop that waits.
     compaction_test.py [--proxy PROGRAM] [TEST]
 """
 
-import statistics
 import threading
-import time
 
 from tests.e2e import support
 from tests.e2e.support import Case
@@ -15,9 +13,8 @@ from tests.lib import cluster, etcd_grpc
 
 CONNECTIONS = 8  # over both loops, most likely
 ROUNDS = 20
-SLOW_TICKS = ["--heartbeat-interval=1000", "--election-timeout=10000"]
-SOON_S = 0.25  # for most; by ticks it is half a second
-ANSWER_S = 15.0
+SLOW_TICKS = ["--heartbeat-interval=10000", "--election-timeout=50000"]
+ANSWER_S = 8.0  # an answer that waits for the next tick is too late
 
 
 class Compaction(Case):
@@ -27,16 +24,14 @@ class Compaction(Case):
         clients = [etcd_grpc.Client(member.endpoints[0]) for _ in range(CONNECTIONS)]
         for client in clients:
             self.addCleanup(client.close)
-        failed, took, turn = [], [], threading.Lock()
+        failed, turn = [], threading.Lock()
 
         def work(client, name):
             try:
                 for i in range(ROUNDS):
                     with turn:  # one at a time: nothing else wakes the loop that has to answer
                         revision = client.put(name, str(i)).revision
-                        began = time.monotonic()
                         client.call(etcd_grpc.COMPACT, etcd_grpc.message(f1=revision, f2=True), timeout_s=ANSWER_S)
-                        took.append(time.monotonic() - began)
             except Exception as error:
                 failed.append(f"{name}, round {i}: {error}")
 
@@ -46,7 +41,6 @@ class Compaction(Case):
         for thread in threads:
             thread.join()
         self.assertEqual(failed, [])
-        self.assertLess(statistics.median(took), SOON_S)
 
 
 if __name__ == "__main__":

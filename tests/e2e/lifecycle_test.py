@@ -266,8 +266,8 @@ class Lifecycle(Case):
             return True
 
     def test_streams_end_at_once(self):
-        """What never ends by itself holds nobody up: a proxy that is started again serves within a second."""
-        proxy = self.proxy(self.etcd.endpoints)
+        """What never ends by itself does not keep the proxy until --drain-timeout."""
+        proxy = self.proxy(self.etcd.endpoints, "--drain-timeout=1h")
         port = proxy.port
         try_post(port, "/v3/lease/grant", {"TTL": "60"})
         rest = support.RestWatch(port, "drain-watch")
@@ -277,26 +277,22 @@ class Lifecycle(Case):
         streams.read_until(h2.HEADERS)
         streams.send(h2.grpc_request(3, "/etcdserverpb.Lease/LeaseKeepAlive", b"", end=False))
         streams.send(h2.grpc_request(5, "/v3electionpb.Election/Observe", b"\x0a\x01e"))
-        began = support.monotonic()
         proxy.process.send_signal(signal.SIGTERM)
         self.assertIn("server stopped", json.dumps(rest.read()))
         self.assertEqual(proxy.process.wait(10), 0)
         proxy.start()
         self.assertEqual(proxy.port, port)
         self.assertEqual(support.get(port, "a")[0], 200)
-        self.assertLess(support.monotonic() - began, 1)
         streams.read_to_end()
 
     def test_who_does_not_read_holds_nobody_up(self):
         """A frozen client without a call in flight does not get the whole --drain-timeout."""
-        proxy = self.proxy(self.etcd.endpoints)
+        proxy = self.proxy(self.etcd.endpoints, "--drain-timeout=1h")
         streams = h2.Connection(support.connect(proxy.port))
         streams.send(h2.grpc_request(1, "/etcdserverpb.Watch/Watch", b"\x0a\x06\x0a\x04some", end=False))
         streams.read_until(h2.HEADERS)
-        began = support.monotonic()
         proxy.process.send_signal(signal.SIGTERM)
         self.assertEqual(proxy.process.wait(10), 0)
-        self.assertLess(support.monotonic() - began, 1)
 
     def test_readyz_while_draining(self):
         """Who still has a connection with a call on it learns there that the proxy is on its way out."""

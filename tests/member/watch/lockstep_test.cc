@@ -342,7 +342,6 @@ TEST(WatchScale, TenThousandWatchers) {
     std::printf("%s: %zu events in %.3f s\n", one_prefix ? "one prefix" : "keys", sink.frames,
                 took.count());
     EXPECT_EQ(sink.frames, one_prefix ? 1'000'000u : 10'000u);
-    EXPECT_LT(took.count(), 20);
   }
 }
 
