@@ -64,7 +64,7 @@ void expect_defaults(const Options& o) {
   EXPECT_FALSE(o.enable_v2);
   EXPECT_EQ(o.v2_key_prefix, "/v2");
   EXPECT_EQ(o.max_request_bytes, 10U << 20);
-  EXPECT_EQ(o.max_receive_bytes(), 1572864U + 524288U);
+  EXPECT_EQ(o.max_receive_bytes(), (10U << 20) + 524288U);
   EXPECT_EQ(o.drain_timeout, seconds(10));
   EXPECT_EQ(o.health_check_interval, seconds(2));
   EXPECT_EQ(o.connect_timeout, seconds(5));
