@@ -20,12 +20,16 @@ std::string column(std::string text, size_t width) {
   return text;
 }
 
-std::string finding_json(const Finding& finding) {
-  JsonObject object;
-  object.text("verdict", verdict_text(finding.verdict));
-  object.text("about", finding.about).text("text", finding.text);
-  if (!finding.advice.empty()) object.text("advice", finding.advice);
-  return object.finish();
+std::string findings_json(const std::vector<Finding>& findings) {
+  JsonWriter json;
+  json.begin_array();
+  for (const Finding& finding : findings) {
+    json.begin_object().field("verdict", verdict_text(finding.verdict));
+    json.field("about", finding.about).field("text", finding.text);
+    if (!finding.advice.empty()) json.field("advice", finding.advice);
+    json.end_object();
+  }
+  return json.end_array().take();
 }
 
 }  // namespace
@@ -42,14 +46,7 @@ Exit emit_findings(Output& output, const std::vector<Finding>& findings) {
                out.line(std::string(kVerdictColumn + kAboutColumn, ' ') + "-> " + finding.advice);
              }
            },
-       .json =
-           [&] {
-             std::string list;
-             for (const Finding& finding : findings) {
-               list += (list.empty() ? "" : ",") + finding_json(finding);
-             }
-             return "[" + list + "]";
-           },
+       .json = [&] { return findings_json(findings); },
        .protobuf = false}));
   const bool good = std::none_of(findings.begin(), findings.end(), [](const Finding& finding) {
     return finding.verdict == Verdict::kProblem;

@@ -5,8 +5,6 @@
 #include <cstdio>
 #include <cwctype>
 
-#include "common/codec/json_string.h"
-
 namespace gatehouse::ctl {
 namespace {
 
@@ -165,12 +163,6 @@ std::optional<std::string> go_unquote(std::string_view quoted, size_t& end) {
 std::string hex_escapes(std::string_view bytes) {
   std::string out;
   for (const char c : bytes) append_hex(out, "\\x", static_cast<unsigned char>(c), 2);
-  return out;
-}
-
-std::string json_quote(std::string_view text) {
-  std::string out;
-  codec::append_json_string(out, text);
   return out;
 }
 

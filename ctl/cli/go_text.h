@@ -20,9 +20,6 @@ std::optional<std::string> go_unquote(std::string_view quoted, size_t& end);
 // `\x66\x6f`: --hex.
 std::string hex_escapes(std::string_view bytes);
 
-// With quotes, as encoding/json writes it: <, > and & as \u003c, bytes that are no UTF-8 as \ufffd.
-std::string json_quote(std::string_view text);
-
 // "25 kB", "2.1 GB": powers of ten, one decimal below 10.
 std::string humanize_bytes(uint64_t bytes);
 

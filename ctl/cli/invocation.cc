@@ -32,7 +32,7 @@ std::string variable_of(const Flag& flag) {
 }
 
 void log_variable(std::string_view level, std::string_view message, const std::string& variable) {
-  log_line(level, message, JsonObject().text("environment-variable", variable));
+  log_line(level, message, [&](JsonWriter& json) { json.field("environment-variable", variable); });
 }
 
 }  // namespace

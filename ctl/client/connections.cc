@@ -348,7 +348,7 @@ void Connections::Loop::warn() {
     const std::string why = reason(endpoint);
     if (!kSaid->insert(why).second) continue;
     log_line("warn", "no connection yet; retrying",
-             JsonObject().text("endpoint", endpoint.text).text("error", why));
+             [&](JsonWriter& json) { json.field("endpoint", endpoint.text).field("error", why); });
   }
 }
 

@@ -76,6 +76,14 @@ void status_fields(Output& out, const EndpointStatus& item) {
   out.line();
 }
 
+std::string list_json(const std::vector<std::string>& objects) {
+  if (objects.empty()) return "null";  // a nil slice in Go
+  JsonWriter json;
+  json.begin_array();
+  for (const std::string& object : objects) json.raw(object);
+  return json.end_array().take();
+}
+
 // A list of one line for each endpoint; json is an array.
 Exit emit_list(Output& output, const std::vector<std::string>& header, const Rows& rows,
                const std::function<void(Output&)>& fields, const std::vector<std::string>& objects,
@@ -87,14 +95,7 @@ Exit emit_list(Output& output, const std::vector<std::string>& header, const Row
                                   },
                .fields = fields,
                .table = [&](Output& out) { out.write(draw_table(header, rows)); },
-               .json =
-                   [&] {
-                     std::string list;
-                     for (const std::string& object : objects) {
-                       list += (list.empty() ? "" : ",") + object;
-                     }
-                     return list.empty() ? "null" : "[" + list + "]";  // a nil slice in Go
-                   },
+               .json = [&] { return list_json(objects); },
                .protobuf = false});
 }
 
@@ -156,11 +157,18 @@ void print_health(Output& out, const Health& health) {
 }
 
 std::string health_json(const Health& health) {
-  JsonObject object;
-  object.text("endpoint", health.endpoint).boolean("health", health.healthy);
-  object.text("took", health.took);
-  if (!health.error.empty()) object.text("error", health.error);
-  return object.finish();
+  JsonWriter json;
+  json.begin_object().field("endpoint", health.endpoint).field("health", health.healthy);
+  json.field("took", health.took);
+  if (!health.error.empty()) json.field("error", health.error);
+  return json.end_object().take();
+}
+
+std::string endpoint_json(std::string_view endpoint, std::string_view name,
+                          const google::protobuf::Message& response) {
+  JsonWriter json;
+  json.begin_object().field("Endpoint", endpoint).key(name).raw(to_json(response));
+  return json.end_object().take();
 }
 
 }  // namespace
@@ -211,8 +219,7 @@ Exit run_endpoint_status(Invocation& in) {
   std::vector<std::string> objects;
   for (const EndpointStatus& item : list) {
     rows.push_back(status_row(item));
-    objects.push_back(
-        JsonObject().text("Endpoint", item.endpoint).raw("Status", to_json(item.status)).finish());
+    objects.push_back(endpoint_json(item.endpoint, "Status", item.status));
   }
   CTL_RETURN_IF_FAILED(emit_list(
       in.out,
@@ -301,8 +308,7 @@ Exit run_endpoint_hashkv(Invocation& in) {
   for (const auto& [endpoint, response] : list) {
     rows.push_back(
         {endpoint, std::to_string(response.hash()), std::to_string(response.hash_revision())});
-    objects.push_back(
-        JsonObject().text("Endpoint", endpoint).raw("HashKV", to_json(response)).finish());
+    objects.push_back(endpoint_json(endpoint, "HashKV", response));
   }
   CTL_RETURN_IF_FAILED(emit_list(
       in.out, {"Endpoint", "Hash", "Hash Revision"}, rows,

@@ -1,3 +1,4 @@
+#include "common/codec/base64.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/client/lease_renewer.h"
@@ -20,10 +21,9 @@ Exit lease_argument(const std::string& word, int64_t& id) {
 std::string hex_id(int64_t id) { return hex16(static_cast<uint64_t>(id)); }
 
 // Go's lease responses have the header's fields among their own, and only those reach protobuf.
-JsonObject with_header(const pb::ResponseHeader& header) {
-  JsonObject object;
-  object.members_of(to_json(header));
-  return object;
+JsonWriter& begin_with_header(JsonWriter& json, const pb::ResponseHeader& header) {
+  write_fields(json.begin_object(), header);
+  return json;
 }
 
 Exit print_keep_alive(Output& out, const pb::LeaseKeepAliveResponse& response) {
@@ -41,10 +41,10 @@ Exit print_keep_alive(Output& out, const pb::LeaseKeepAliveResponse& response) {
                    },
                .json =
                    [&] {
-                     return with_header(response.header())
-                         .number("ID", response.id())
-                         .number("TTL", response.ttl())
-                         .finish();
+                     JsonWriter json;
+                     begin_with_header(json, response.header());
+                     json.field("ID", response.id()).field("TTL", response.ttl());
+                     return json.end_object().take();
                    }});
 }
 
@@ -54,12 +54,15 @@ std::string key_list_text(const pb::LeaseTimeToLiveResponse& response) {
   return "[" + list + "]";
 }
 
-std::string key_list_json(const pb::LeaseTimeToLiveResponse& response) {
-  if (response.keys().empty()) return "null";
-  pb::LeaseTimeToLiveResponse keys;
-  *keys.mutable_keys() = response.keys();
-  const std::string object = to_json(keys);  // {"keys":[…]}
-  return object.substr(8, object.size() - 9);
+std::string time_to_live_json(const pb::LeaseTimeToLiveResponse& response) {
+  JsonWriter json;
+  begin_with_header(json, response.header());
+  json.field("id", response.id()).field("ttl", response.ttl());
+  json.field("granted-ttl", response.grantedttl()).key("keys");
+  if (response.keys().empty()) return json.null().end_object().take();
+  json.begin_array();
+  for (const std::string& key : response.keys()) json.value(codec::base64_encode(key));
+  return json.end_array().end_object().take();
 }
 
 }  // namespace
@@ -89,11 +92,10 @@ Exit run_lease_grant(Invocation& in) {
                    },
                .json =
                    [&] {
-                     return with_header(response.header())
-                         .number("ID", response.id())
-                         .number("TTL", response.ttl())
-                         .text("Error", response.error())
-                         .finish();
+                     JsonWriter json;
+                     begin_with_header(json, response.header());
+                     json.field("ID", response.id()).field("TTL", response.ttl());
+                     return json.field("Error", response.error()).end_object().take();
                    }});
 }
 
@@ -143,15 +145,7 @@ Exit run_lease_timetolive(Invocation& in) {
                      out.field("GrantedTTL", response.grantedttl());
                      for (const std::string& key : response.keys()) out.text_field("Key", key);
                    },
-               .json =
-                   [&] {
-                     return with_header(response.header())
-                         .number("id", response.id())
-                         .number("ttl", response.ttl())
-                         .number("granted-ttl", response.grantedttl())
-                         .raw("keys", key_list_json(response))
-                         .finish();
-                   }});
+               .json = [&] { return time_to_live_json(response); }});
 }
 
 Exit run_lease_list(Invocation& in) {
@@ -176,12 +170,12 @@ Exit run_lease_list(Invocation& in) {
                    },
                .json =
                    [&] {
-                     std::string list;
+                     JsonWriter json;
+                     begin_with_header(json, response.header()).key("leases").begin_array();
                      for (const pb::LeaseStatus& lease : response.leases()) {
-                       if (!list.empty()) list += ',';
-                       list += JsonObject().number("id", lease.id()).finish();
+                       json.begin_object().field("id", lease.id()).end_object();
                      }
-                     return with_header(response.header()).raw("leases", "[" + list + "]").finish();
+                     return json.end_array().end_object().take();
                    }});
 }
 

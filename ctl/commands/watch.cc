@@ -46,19 +46,18 @@ void print_fields(Output& out, const pb::WatchResponse& response) {
 }
 
 std::string as_json(const pb::WatchResponse& response) {
-  std::string events;
-  for (const mvccpb::Event& event : response.events()) {
-    if (!events.empty()) events += ',';
-    events += to_json(event);
+  JsonWriter json;
+  json.begin_object().key("Header").raw(to_json(response.header())).key("Events");
+  if (response.events().empty()) {
+    json.null();
+  } else {
+    json.begin_array();
+    for (const mvccpb::Event& event : response.events()) json.raw(to_json(event));
+    json.end_array();
   }
-  return JsonObject()
-      .raw("Header", to_json(response.header()))
-      .raw("Events", events.empty() ? "null" : "[" + events + "]")
-      .number("CompactRevision", response.compact_revision())
-      .boolean("Canceled", response.canceled())
-      .boolean("Created", response.created())
-      .text("CancelReason", response.cancel_reason())
-      .finish();
+  json.field("CompactRevision", response.compact_revision()).field("Canceled", response.canceled());
+  json.field("Created", response.created()).field("CancelReason", response.cancel_reason());
+  return json.end_object().take();
 }
 
 std::string why_cancelled(const pb::WatchResponse& response) {

@@ -118,7 +118,7 @@ Exit run_migrate(Invocation& in) {
   }
   if (*current == target) {
     log_line("info", "storage version up-to-date",
-             JsonObject().text("storage-version", short_text(target)));
+             [&](JsonWriter& json) { json.field("storage-version", short_text(target)); });
     return {};
   }
   Release least;
@@ -129,15 +129,15 @@ Exit run_migrate(Invocation& in) {
   database.writer().end();
   CTL_RETURN_IF_ERROR(database.commit());
   if (!plan.ok()) {
-    log_line(
-        "warn", "forcefully set storage version",
-        JsonObject().text("storage-version", short_text(target)).text("error", plan.message()));
+    log_line("warn", "forcefully set storage version", [&](JsonWriter& json) {
+      json.field("storage-version", short_text(target)).field("error", plan.message());
+    });
     return {};
   }
   for (Release at = current->without_patch(); at != target;) {
     at.minor = target > at ? at.minor + 1 : at.minor - 1;
     log_line("info", "updated storage version",
-             JsonObject().text("new-storage-version", at.text()));
+             [&](JsonWriter& json) { json.field("new-storage-version", at.text()); });
   }
   return {};
 }

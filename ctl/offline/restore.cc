@@ -248,7 +248,7 @@ Status shrink_database(backend::Backend& database) {
   log_line("warn",
            "no space to defragment the database, which may exceed its quota; free some and run "
            "`gatehousectl defrag --data-dir`",
-           JsonObject().text("error", status.message()));
+           [&](JsonWriter& json) { json.field("error", status.message()); });
   return database.health();
 }
 
@@ -325,12 +325,12 @@ Status put_in_place(env::FileSystem& files, const Plan& plan) {
 }
 
 void log_step(const Plan& plan, std::string_view message) {
-  log_line("info", message,
-           JsonObject()
-               .text("path", plan.source)
-               .text("wal-dir", plan.wal_directory)
-               .text("data-dir", plan.data_directory)
-               .text("snap-dir", plan.member() + "/snap"));
+  log_line("info", message, [&](JsonWriter& json) {
+    json.field("path", plan.source)
+        .field("wal-dir", plan.wal_directory)
+        .field("data-dir", plan.data_directory)
+        .field("snap-dir", plan.member() + "/snap");
+  });
 }
 
 // As in etcdutl, only the file counts: every host must restore the same data from it, whether or
@@ -342,7 +342,7 @@ void warn_of_ignored_log(const std::string& source) {
            "the write-ahead log is not replayed, so the last acknowledged writes are missing "
            "unless the member shut down cleanly; to include them, restore the result of "
            "`gatehousectl snapshot salvage`",
-           JsonObject().text("path", source));
+           [&](JsonWriter& json) { json.field("path", source); });
 }
 
 // Checking and unpacking a snapshot need random access, so the input is saved first.
@@ -364,17 +364,14 @@ Status copy_database_from_stdin(env::FileSystem& files, const std::string& to, b
 
 void log_members(const Plan& plan) {
   for (const Member& member : plan.members) {
-    std::string urls;
-    for (const std::string& url : member.peer_urls) {
-      urls += (urls.empty() ? "" : ",") + json_quote(url);
-    }
-    log_line("info", "added member",
-             JsonObject()
-                 .text("cluster-id", schema::id_text(plan.cluster_id))
-                 .text("local-member-id", schema::id_text(plan.member_id))
-                 .text("added-peer-id", schema::id_text(member.id))
-                 .raw("added-peer-peer-urls", "[" + urls + "]")
-                 .boolean("added-peer-is-learner", member.is_learner));
+    log_line("info", "added member", [&](JsonWriter& json) {
+      json.field("cluster-id", schema::id_text(plan.cluster_id));
+      json.field("local-member-id", schema::id_text(plan.member_id));
+      json.field("added-peer-id", schema::id_text(member.id));
+      json.key("added-peer-peer-urls").begin_array();
+      for (const std::string& url : member.peer_urls) json.value(url);
+      json.end_array().field("added-peer-is-learner", member.is_learner);
+    });
   }
 }
 

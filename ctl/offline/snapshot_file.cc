@@ -95,6 +95,10 @@ Exit run_snapshot_status(Invocation& in) {
   std::string_view stored;
   (void)file.reader->get(Bucket::kMeta, schema::kStorageVersion, stored);
   const std::string version(stored);
+  JsonWriter json;
+  json.begin_object().field("hash", hash).field("revision", rows->revision);
+  json.field("totalKey", rows->living_keys).field("totalSize", file.bytes);
+  json.field("version", version);
   return emit_row(
       in.out, {"Hash", "Revision", "Total Keys", "Total Size", "Version"},
       {hex(hash), std::to_string(rows->revision), std::to_string(rows->living_keys),
@@ -106,13 +110,7 @@ Exit run_snapshot_status(Invocation& in) {
         out.field("Size", file.bytes);
         out.field("Version", version);
       },
-      JsonObject()
-          .unsigned_number("hash", hash)
-          .number("revision", rows->revision)
-          .unsigned_number("totalKey", rows->living_keys)
-          .unsigned_number("totalSize", file.bytes)
-          .text("version", version)
-          .finish());
+      json.end_object().take());
 }
 
 Exit run_hashkv(Invocation& in) {
@@ -122,6 +120,9 @@ Exit run_hashkv(Invocation& in) {
   const backend::FileContents& file = quiet.contents;
   const Result<mvcc::HashResult> result = mvcc::hash_rows(*file.reader, in.flags.integer("rev"));
   CTL_RETURN_IF_ERROR(result.status());
+  JsonWriter json;
+  json.begin_object().field("hash", result->hash).field("hashRevision", result->revision);
+  json.field("compactRevision", result->compact_revision);
   return emit_row(
       in.out, {"Hash", "Hash Revision", "Compact Revision"},
       {std::to_string(result->hash), std::to_string(result->revision),
@@ -131,11 +132,7 @@ Exit run_hashkv(Invocation& in) {
         out.field("Hash revision", result->revision);
         out.field("Compact revision", result->compact_revision);
       },
-      JsonObject()
-          .unsigned_number("hash", result->hash)
-          .number("hashRevision", result->revision)
-          .number("compactRevision", result->compact_revision)
-          .finish());
+      json.end_object().take());
 }
 
 Exit run_defrag_directory(Invocation& in) {
@@ -157,14 +154,14 @@ Exit run_defrag_directory(Invocation& in) {
   const Status status = database.defragment();
   if (!status.ok()) return {kExitError, failure + status.message() + ")"};
   const auto change = static_cast<int64_t>(database.size_bytes() - before);
-  log_line("info", "finished defragmenting directory",
-           JsonObject()
-               .text("path", path)
-               .number("current-db-size-bytes-diff", change)
-               .unsigned_number("current-db-size-bytes", database.size_bytes())
-               .text("current-db-size", humanize_bytes(database.size_bytes()))
-               .unsigned_number("current-db-size-in-use-bytes", database.size_in_use_bytes())
-               .text("took", format_duration(std::chrono::steady_clock::now() - start)));
+  log_line("info", "finished defragmenting directory", [&](JsonWriter& json) {
+    json.field("path", path)
+        .field("current-db-size-bytes-diff", change)
+        .field("current-db-size-bytes", database.size_bytes())
+        .field("current-db-size", humanize_bytes(database.size_bytes()))
+        .field("current-db-size-in-use-bytes", database.size_in_use_bytes())
+        .field("took", format_duration(std::chrono::steady_clock::now() - start));
+  });
   return {};
 }
 

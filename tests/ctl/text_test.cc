@@ -36,8 +36,8 @@ TEST(HexEscapes, EveryByte) {
 }
 
 TEST(JsonQuote, AsEncodingJson) {
-  EXPECT_EQ(json_quote("<a & \"b\">"), R"("\u003ca \u0026 \"b\"\u003e")");
-  EXPECT_EQ(json_quote("\x01\n\xff"), "\"\\u0001\\n\\ufffd\"");
+  EXPECT_EQ(JsonWriter().value("<a & \"b\">").take(), R"("\u003ca \u0026 \"b\"\u003e")");
+  EXPECT_EQ(JsonWriter().value("\x01\n\xff").take(), "\"\\u0001\\n\\ufffd\"");
 }
 
 TEST(HumanizeBytes, PowersOfTen) {
@@ -83,9 +83,13 @@ TEST(Json, HexIds) {
             R"({"header":{"cluster_id":"abc","raft_term":12},"members":[{"ID":"ff"}]})");
 }
 
-TEST(Json, MembersOfAnotherObject) {
-  EXPECT_EQ(JsonObject().members_of("{}").number("a", 1).members_of(R"({"b":2})").finish(),
-            R"({"a":1,"b":2})");
+TEST(Json, FieldsOfAnEmbeddedMessage) {
+  etcdserverpb::ResponseHeader header;
+  JsonWriter json;
+  write_fields(json.begin_object(), header);
+  header.set_revision(2);
+  write_fields(json.field("a", 1), header);
+  EXPECT_EQ(json.end_object().take(), R"({"a":1,"revision":2})");
 }
 
 TEST(DrawTable, HeadersCentredCellsToTheRight) {
