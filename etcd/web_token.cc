@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "common/codec/base64.h"
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 
 namespace gatehouse::etcd {
 namespace {
@@ -15,11 +15,11 @@ std::string encode_part(std::string_view bytes) {
 }  // namespace
 
 std::string web_token_text(std::string_view algorithm, const WebTokenClaims& claims) {
-  std::string json = R"({"exp":)" + std::to_string(claims.ends_s) + R"(,"revision":)" +
-                     std::to_string(claims.revision) + R"(,"username":)";
-  codec::append_json_string(json, claims.user);
-  return encode_part(R"({"alg":")" + std::string(algorithm) + R"(","typ":"JWT"})") + '.' +
-         encode_part(json + '}');
+  codec::JsonWriter json;
+  json.begin_object().field("alg", algorithm).field("typ", "JWT");
+  const std::string header = encode_part(json.end_object().take());
+  json.begin_object().field("exp", claims.ends_s).field("revision", claims.revision);
+  return header + '.' + encode_part(json.field("username", claims.user).end_object().take());
 }
 
 std::string signed_web_token(std::string text, std::string_view signature) {

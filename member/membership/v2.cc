@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/utf8.h"
+#include "common/codec/json_writer.h"
 #include "common/codec/varint.h"
 #include "etcd/transcode/json_cursor.h"
 #include "member/membership/version.h"
@@ -11,6 +12,7 @@
 namespace gatehouse::membership {
 namespace {
 
+using codec::JsonWriter;
 using transcode::JsonCursor;
 using transcode::JsonString;
 
@@ -22,27 +24,15 @@ constexpr std::string_view kAttributes = "/attributes";
 
 // --- Writing. A node is {"Path":…,"Value":…} or {"Path":…,"Children":{name:node,…}}.
 
-void open_directory(std::string& out, std::string_view path) {
-  out += "{\"Path\":";
-  schema::append_json_string(out, path);
-  out += ",\"Children\":{";
+void open_directory(JsonWriter& json, std::string_view name, std::string_view path) {
+  json.key(name).begin_object().field("Path", path).key("Children").begin_object();
 }
-void close_directory(std::string& out) { out += "}}"; }
+void close_directory(JsonWriter& json) { json.end_object().end_object(); }
 
-void append_name(std::string& out, std::string_view name) {
-  if (out.back() != '{') out += ',';
-  schema::append_json_string(out, name);
-  out += ':';
-}
-
-void append_file(std::string& out, const std::string& directory, std::string_view name,
+void append_file(JsonWriter& json, const std::string& directory, std::string_view name,
                  std::string_view value) {
-  append_name(out, name);
-  out += "{\"Path\":";
-  schema::append_json_string(out, directory + "/" + std::string(name));
-  out += ",\"Value\":";
-  schema::append_json_string(out, value);
-  out += '}';
+  json.key(name).begin_object().field("Path", directory + "/" + std::string(name));
+  json.field("Value", value).end_object();
 }
 
 // --- Reading: every file under /0 with its path made of the names that lead to it.
@@ -199,35 +189,30 @@ bool parse_request(std::string_view bytes, Request& request) {
 }  // namespace
 
 std::string v2_snapshot(const Members& members, uint64_t index) {
-  std::string out = "{\"Root\":";
-  open_directory(out, "/");
-  append_name(out, "0");
-  open_directory(out, "/0");
-  append_name(out, "members");
-  open_directory(out, "/0/members");
+  JsonWriter json;
+  open_directory(json.begin_object(), "Root", "/");
+  open_directory(json, "0", "/0");
+  open_directory(json, "members", "/0/members");
   for (const auto& [id, member] : members.by_id) {
     const std::string name = schema::id_text(id);
     const std::string path = std::string(kMembersPath) + name;
-    append_name(out, name);
-    open_directory(out, path);
-    if (member.started()) append_file(out, path, "attributes", schema::attributes_json(member));
-    append_file(out, path, "raftAttributes", schema::raft_attributes_json(member));
-    close_directory(out);
+    open_directory(json, name, path);
+    if (member.started()) append_file(json, path, "attributes", schema::attributes_json(member));
+    append_file(json, path, "raftAttributes", schema::raft_attributes_json(member));
+    close_directory(json);
   }
-  close_directory(out);
-  append_name(out, "removed_members");
-  open_directory(out, "/0/removed_members");
+  close_directory(json);
+  open_directory(json, "removed_members", "/0/removed_members");
   for (const uint64_t id : members.removed) {
-    append_file(out, "/0/removed_members", schema::id_text(id), "");
+    append_file(json, "/0/removed_members", schema::id_text(id), "");
   }
-  close_directory(out);
-  if (!members.version.empty()) append_file(out, "/0", "version", members.version);
-  close_directory(out);
-  append_name(out, "1");
-  open_directory(out, "/1");
-  close_directory(out);
-  close_directory(out);
-  return out + ",\"CurrentIndex\":" + std::to_string(index) + ",\"CurrentVersion\":2}";
+  close_directory(json);
+  if (!members.version.empty()) append_file(json, "/0", "version", members.version);
+  close_directory(json);
+  open_directory(json, "1", "/1");
+  close_directory(json);
+  close_directory(json);
+  return json.field("CurrentIndex", index).field("CurrentVersion", 2).end_object().take();
 }
 
 Result<Members> parse_v2_snapshot(std::string_view json) {

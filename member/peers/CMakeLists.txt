@@ -4,4 +4,4 @@ gatehouse_library(member_peers COLD
           snapshot_port.cc statuses.cc versions.cc
   DEPS common_base common_env common_httpio common_log common_loop common_metrics common_net common_tls etcd_transcode
        member_lease member_membership member_mvcc member_options member_replica member_transport member_usage
-  PRIVATE_DEPS common_http common_rpc member_schema proto_etcd proto_internal)
+  PRIVATE_DEPS common_codec common_http common_rpc member_schema proto_etcd proto_internal)

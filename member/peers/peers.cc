@@ -3,6 +3,7 @@
 #include <charconv>
 #include <utility>
 
+#include "common/codec/json_writer.h"
 #include "common/net/local_addresses.h"
 #include "common/rpc/typed.h"
 #include "member/options/version.h"
@@ -77,14 +78,12 @@ Answer protobuf(std::string body) {
 Answer hash_answer(const mvcc::HashResult& hash, int64_t newest) {
   Answer answer;
   answer.content_type = "application/json";
-  answer.body = "{\"header\":{\"revision\":" + std::to_string(newest) + "}";
-  const auto field = [&](const char* name, int64_t value) {
-    if (value != 0) answer.body += ",\"" + std::string(name) + "\":" + std::to_string(value);
-  };
-  field("hash", hash.hash);
-  field("compact_revision", hash.compact_revision);
-  field("hash_revision", hash.revision);
-  answer.body += "}";
+  codec::JsonWriter json;
+  json.begin_object().key("header").begin_object().field("revision", newest).end_object();
+  if (hash.hash != 0) json.field("hash", hash.hash);
+  if (hash.compact_revision != 0) json.field("compact_revision", hash.compact_revision);
+  if (hash.revision != 0) json.field("hash_revision", hash.revision);
+  answer.body = json.end_object().take();
   return answer;
 }
 
@@ -280,21 +279,19 @@ Result<std::unique_ptr<transport::SnapshotSink>> Peers::accept_snapshot(
 }
 
 std::string Peers::members_json() {
-  std::string out = "[";
   const auto members = deps_.cluster.members();
-  for (const auto& [id, member] : members->by_id) {
-    if (out.size() > 1) out += ',';
-    out += schema::member_json(member);
-  }
-  return out + "]";
+  codec::JsonWriter json;
+  json.begin_array();
+  for (const auto& [id, member] : members->by_id) json.raw(schema::member_json(member));
+  return json.end_array().take();
 }
 
 std::string Peers::version_json() {
   const std::string cluster = deps_.cluster.members()->version;
-  const std::string& storage = cluster;
-  return "{\"etcdserver\":\"" + std::string(kEtcdVersion) + "\",\"etcdcluster\":\"" +
-         (cluster.empty() ? "not_decided" : cluster) + "\",\"storage\":\"" +
-         (storage.empty() ? "unknown" : storage) + "\"}";
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  json.begin_object().field("etcdserver", kEtcdVersion);
+  json.field("etcdcluster", cluster.empty() ? "not_decided" : cluster);
+  return json.field("storage", cluster.empty() ? "unknown" : cluster).end_object().take();
 }
 
 bool Peers::refuses_history(std::string_view claim) {

@@ -3,13 +3,14 @@
 #include <charconv>
 
 #include "common/base/utf8.h"
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 #include "etcd/transcode/json_cursor.h"
 #include "proto/raft.pb.h"
 
 namespace gatehouse::schema {
 namespace {
 
+using codec::JsonWriter;
 using transcode::JsonCursor;
 using transcode::JsonString;
 
@@ -110,35 +111,21 @@ void read_member(JsonCursor& cursor, int depth, ParsedMember& parsed) {
   });
 }
 
-void append_urls(std::string& out, const std::vector<std::string>& urls) {
-  if (urls.empty()) {
-    out += "null";
-    return;
-  }
-  char separator = '[';
-  for (const std::string& url : urls) {
-    out += separator;
-    append_json_string(out, url);
-    separator = ',';
-  }
-  out += ']';
+JsonWriter& write_urls(JsonWriter& json, const std::vector<std::string>& urls) {
+  if (urls.empty()) return json.null();
+  json.begin_array();
+  for (const std::string& url : urls) json.value(url);
+  return json.end_array();
 }
 
-// "name":"…","clientURLs":[…], each only if there is one.
-void append_attributes(std::string& out, const Member& member) {
-  const auto separate = [&out] {
-    if (out.back() != '{') out += ',';
-  };
-  if (!member.name.empty()) {
-    separate();
-    out += "\"name\":";
-    append_json_string(out, member.name);
-  }
-  if (!member.client_urls.empty()) {
-    separate();
-    out += "\"clientURLs\":";
-    append_urls(out, member.client_urls);
-  }
+void write_raft_attributes(JsonWriter& json, const Member& member) {
+  write_urls(json.key("peerURLs"), member.peer_urls);
+  if (member.is_learner) json.field("isLearner", true);
+}
+
+void write_attributes(JsonWriter& json, const Member& member) {
+  if (!member.name.empty()) json.field("name", member.name);
+  if (!member.client_urls.empty()) write_urls(json.key("clientURLs"), member.client_urls);
 }
 
 }  // namespace
@@ -155,33 +142,30 @@ std::optional<uint64_t> parse_id(std::string_view text) {
   return id;
 }
 
-void append_json_string(std::string& out, std::string_view text) {
-  codec::append_json_string(out, text);
-}
-
 std::string member_json(const Member& member) {
-  std::string out = "{\"id\":" + std::to_string(member.id) + ",\"peerURLs\":";
-  append_urls(out, member.peer_urls);
-  if (member.is_learner) out += ",\"isLearner\":true";
-  append_attributes(out, member);
-  return out + "}";
+  JsonWriter json;
+  json.begin_object().field("id", member.id);
+  write_raft_attributes(json, member);
+  write_attributes(json, member);
+  return json.end_object().take();
 }
 
 std::string promotion_json(uint64_t id) {
-  return "{\"id\":" + std::to_string(id) + ",\"peerURLs\":null,\"isPromote\":true}";
+  JsonWriter json;
+  json.begin_object().field("id", id).key("peerURLs").null().field("isPromote", true);
+  return json.end_object().take();
 }
 
 std::string raft_attributes_json(const Member& member) {
-  std::string out = "{\"peerURLs\":";
-  append_urls(out, member.peer_urls);
-  if (member.is_learner) out += ",\"isLearner\":true";
-  return out + "}";
+  JsonWriter json;
+  write_raft_attributes(json.begin_object(), member);
+  return json.end_object().take();
 }
 
 std::string attributes_json(const Member& member) {
-  std::string out = "{";
-  append_attributes(out, member);
-  return out + "}";
+  JsonWriter json;
+  write_attributes(json.begin_object(), member);
+  return json.end_object().take();
 }
 
 Result<ParsedMember> parse_member(std::string_view json) {
@@ -210,9 +194,9 @@ Result<std::vector<Member>> parse_members(std::string_view json) {
 }
 
 std::string downgrade_json(const Downgrade& downgrade) {
-  std::string out = "{\"target-version\":";
-  append_json_string(out, downgrade.target);
-  return out + ",\"enabled\":" + (downgrade.enabled ? "true}" : "false}");
+  JsonWriter json;
+  json.begin_object().field("target-version", downgrade.target).field("enabled", downgrade.enabled);
+  return json.end_object().take();
 }
 
 Result<Downgrade> parse_downgrade(std::string_view json) {
@@ -227,23 +211,19 @@ Result<Downgrade> parse_downgrade(std::string_view json) {
 }
 
 std::string conf_state_json(const raftpb::ConfState& state) {
-  std::string out = "{";
-  const auto append = [&out](std::string_view name, const auto& ids) {
+  JsonWriter json;
+  json.begin_object();
+  const auto append = [&json](std::string_view name, const auto& ids) {
     if (ids.empty()) return;
-    out.append("\"").append(name).append("\":");
-    char separator = '[';
-    for (const uint64_t id : ids) {
-      out += separator;
-      out += std::to_string(id);
-      separator = ',';
-    }
-    out += "],";
+    json.key(name).begin_array();
+    for (const uint64_t id : ids) json.value(id);
+    json.end_array();
   };
   append("voters", state.voters());
   append("learners", state.learners());
   append("voters_outgoing", state.voters_outgoing());
   append("learners_next", state.learners_next());
-  return out + "\"auto_leave\":" + (state.auto_leave() ? "true}" : "false}");
+  return json.field("auto_leave", state.auto_leave()).end_object().take();
 }
 
 }  // namespace gatehouse::schema

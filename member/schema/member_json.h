@@ -39,8 +39,6 @@ std::string id_text(uint64_t id);
 // Go's ParseUint(text, 16, 64); nothing when it is none.
 std::optional<uint64_t> parse_id(std::string_view text);
 
-void append_json_string(std::string& out, std::string_view text);
-
 // Without peer URLs: "peerURLs":null.
 std::string member_json(const Member& member);
 // As the context of a promotion: {"id":N,"peerURLs":null,"isPromote":true}.

@@ -2,4 +2,4 @@
 gatehouse_library(proxy_registration COLD
   SOURCES record.cc registration.cc roster.cc
   DEPS common_base common_env common_log common_rpc etcd_client etcd_transcode proxy_upstream
-  PRIVATE_DEPS proto_etcd)
+  PRIVATE_DEPS common_codec proto_etcd)

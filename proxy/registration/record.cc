@@ -2,7 +2,7 @@
 
 #include "common/base/saved_text.h"
 #include "common/base/utf8.h"
-#include "etcd/transcode/envelope.h"
+#include "common/codec/json_writer.h"
 #include "etcd/transcode/json_value.h"
 
 namespace gatehouse::registration {
@@ -12,14 +12,10 @@ std::string record_key(std::string_view prefix, std::string_view address) {
 }
 
 std::string record_value(std::string_view address, std::string_view host_name) {
-  std::string metadata = "{\"name\":";
-  transcode::append_json_string(host_name, metadata);
-  metadata += '}';
-  std::string out = "{\"Op\":0,\"Addr\":";
-  transcode::append_json_string(address, out);
-  out += ",\"Metadata\":";
-  transcode::append_json_string(metadata, out);
-  return out + "}";
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  const std::string metadata = json.begin_object().field("name", host_name).end_object().take();
+  json.begin_object().field("Op", 0).field("Addr", address).field("Metadata", metadata);
+  return json.end_object().take();
 }
 
 std::optional<std::string> record_address(std::string_view value) {
