@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
 #include "etcd/transcode/json_value.h"
@@ -32,9 +32,8 @@ web::Answer json_answer(int status, std::string body) {
 }
 
 web::Answer message(int status, std::string_view text) {
-  std::string body = "{\"message\":";
-  codec::append_json_string(body, text);
-  return json_answer(status, body + "}");
+  codec::JsonWriter json;
+  return json_answer(status, json.begin_object().field("message", text).end_object().take());
 }
 
 // A proxy's address has no scheme in the list of members: it is the one that the client has come
@@ -43,23 +42,14 @@ std::string with_scheme(const std::string& url, bool tls) {
   return url.find("://") != std::string::npos ? url : (tls ? "https://" : "http://") + url;
 }
 
-template <typename Urls>
-void append_urls(std::string& out, std::string_view name, const Urls& urls) {
-  out.append(",\"").append(name).append("\":[");
-  for (const std::string& url : urls) {
-    if (out.back() != '[') out += ',';
-    codec::append_json_string(out, url);
-  }
-  out += ']';
-}
-
 std::string member_text(const Member& member) {
-  std::string out = "{\"id\":\"" + hexadecimal(member.id()) + "\",\"name\":";
-  codec::append_json_string(out, member.name());
-  append_urls(out, "peerURLs", member.peerurls());
-  append_urls(out, "clientURLs", member.clienturls());
-  out += '}';
-  return out;
+  codec::JsonWriter json;
+  json.begin_object().field("id", hexadecimal(member.id())).field("name", member.name());
+  json.key("peerURLs").begin_array();
+  for (const std::string& url : member.peerurls()) json.value(url);
+  json.end_array().key("clientURLs").begin_array();
+  for (const std::string& url : member.clienturls()) json.value(url);
+  return json.end_array().end_object().take();
 }
 
 // {"peerURLs":["http://10.0.0.10:2380"]}; nothing where it has none, or is no JSON.
@@ -166,12 +156,10 @@ class ClusterRequest final : public http::StreamHandler {
   }
 
   static web::Answer members(const MemberListResponse& all) {
-    std::string body = "{\"members\":[";
-    for (const Member& member : all.members()) {
-      if (body.back() != '[') body += ',';
-      body += member_text(member);
-    }
-    return json_answer(200, body + "]}\n");
+    codec::JsonWriter json;
+    json.begin_object().key("members").begin_array();
+    for (const Member& member : all.members()) json.raw(member_text(member));
+    return json_answer(200, json.end_array().end_object().take() + "\n");
   }
 
   // The answer for one member of the list and the status of the one that answers.
@@ -201,12 +189,11 @@ class ClusterRequest final : public http::StreamHandler {
       for (const Member& member : all.members()) {
         if (member.id() == id) name = member.name();
       }
-      std::string body = "{\"name\":";
-      codec::append_json_string(body, name);
-      body += ",\"id\":\"" + hexadecimal(id) + "\",\"state\":\"";
-      body += id == status.leader() ? "StateLeader" : "StateFollower";
-      body += "\",\"leaderInfo\":{\"leader\":\"" + hexadecimal(status.leader()) + "\"}}";
-      answer(json_answer(200, body));
+      codec::JsonWriter json;
+      json.begin_object().field("name", name).field("id", hexadecimal(id));
+      json.field("state", id == status.leader() ? "StateLeader" : "StateFollower");
+      json.key("leaderInfo").begin_object().field("leader", hexadecimal(status.leader()));
+      answer(json_answer(200, json.end_object().end_object().take()));
     });
   }
 

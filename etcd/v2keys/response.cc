@@ -1,6 +1,6 @@
 #include "etcd/v2keys/response.h"
 
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 
 namespace gatehouse::v2keys {
 
@@ -47,12 +47,10 @@ Response error_response(const Error& error, int64_t index) {
   Response response;
   response.status = text.status;
   response.index = index;
-  response.body =
-      "{\"errorCode\":" + std::to_string(static_cast<int>(error.code)) + ",\"message\":";
-  codec::append_json_string(response.body, text.message);
-  response.body += ",\"cause\":";
-  codec::append_json_string(response.body, error.cause);
-  response.body += ",\"index\":" + std::to_string(index) + "}\n";
+  codec::JsonWriter json;
+  json.begin_object().field("errorCode", static_cast<int>(error.code));
+  json.field("message", text.message).field("cause", error.cause).field("index", index);
+  response.body = json.end_object().take() + "\n";
   return response;
 }
 
