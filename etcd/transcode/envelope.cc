@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "common/codec/json_string.h"
+#include "common/codec/json_writer.h"
 #include "common/http/fields.h"
 
 namespace gatehouse::transcode {
@@ -42,17 +42,10 @@ int http_status(StatusCode code) {
   return 500;
 }
 
-void append_json_string(std::string_view text, std::string& out) {
-  codec::append_json_string(out, text, codec::JsonEscaping::kMinimal);
-}
-
 std::string error_body(const Status& status) {
-  std::string out = "{\"error\":";
-  append_json_string(status.message(), out);
-  out += ",\"message\":";
-  append_json_string(status.message(), out);
-  out += ",\"code\":" + std::to_string(static_cast<int>(status.code())) + "}";
-  return out;
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  json.begin_object().field("error", status.message()).field("message", status.message());
+  return json.field("code", static_cast<int>(status.code())).end_object().take();
 }
 
 Status append_result_line(const Transcoder& transcoder, const Route& route, std::string_view bytes,
@@ -69,13 +62,13 @@ Status append_result_line(const Transcoder& transcoder, const Route& route, std:
 }
 
 void append_error_line(const Status& status, std::string& out) {
-  const std::string code = std::to_string(static_cast<int>(status.code()));
+  const int code = static_cast<int>(status.code());
   const int http = http_status(status.code());
-  out += "{\"error\":{\"code\":" + code + ",\"message\":";
-  append_json_string(status.message(), out);
-  out += ",\"grpc_code\":" + code + ",\"http_code\":" + std::to_string(http) + ",\"http_status\":";
-  append_json_string(http::reason_phrase(http), out);
-  out += "}}\n";
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  json.begin_object().key("error").begin_object().field("code", code);
+  json.field("message", status.message()).field("grpc_code", code);
+  json.field("http_code", http).field("http_status", http::reason_phrase(http));
+  out += json.end_object().end_object().take() + '\n';
 }
 
 }  // namespace gatehouse::transcode

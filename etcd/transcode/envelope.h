@@ -27,8 +27,4 @@ Status append_result_line(const Transcoder& transcoder, const Route& route, std:
 // failed before its first message. 3.7's clients read the first two, 3.4's the others.
 void append_error_line(const Status& status, std::string& out);
 
-// Appends `text` as a JSON string with its quotes. Bytes that are not UTF-8 become U+FFFD, so that
-// a message from anywhere makes valid JSON.
-void append_json_string(std::string_view text, std::string& out);
-
 }  // namespace gatehouse::transcode

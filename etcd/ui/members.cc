@@ -3,7 +3,6 @@
 #include <chrono>
 
 #include "common/codec/json_writer.h"
-#include "etcd/transcode/envelope.h"
 
 namespace gatehouse::ui {
 
@@ -26,11 +25,8 @@ void MemberStatuses::add(std::string_view status, const std::optional<etcd::Hist
 }
 
 void MemberStatuses::add_failure(std::string_view who, std::string_view why) {
-  next() += "{\"who\":";
-  transcode::append_json_string(who, items_);
-  items_ += ",\"error\":";
-  transcode::append_json_string(why, items_);
-  items_ += '}';
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  next() += json.begin_object().field("who", who).field("error", why).end_object().take();
 }
 
 web::Answer MemberStatuses::answer() const {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/codec/json_writer.h"
 #include "common/env/lifetime.h"
-#include "etcd/transcode/envelope.h"
 
 namespace gatehouse::admin {
 
@@ -86,9 +86,9 @@ class Health final : public Waiting {
   void answer(const std::string& reason) {
     web::Answer it;
     it.content_type = kText;
-    it.body = reason.empty() ? R"({"health":"true","reason":)" : R"({"health":"false","reason":)";
-    transcode::append_json_string(reason, it.body);
-    it.body += '}';
+    codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+    json.begin_object().field("health", reason.empty() ? "true" : "false");
+    it.body = json.field("reason", reason).end_object().take();
     if (reason.empty()) {
       context.metrics.health_success.add();
       LOG_DEBUG(context.logger, "/health OK", {"status-code", 200});

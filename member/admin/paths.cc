@@ -9,47 +9,38 @@
 #include <string>
 #include <utility>
 
-#include "etcd/transcode/envelope.h"
+#include "common/codec/json_writer.h"
 
 namespace gatehouse::admin {
 
 namespace {
 
-std::string json_string(std::string_view text) {
-  std::string out;
-  transcode::append_json_string(text, out);
-  return out;
-}
-
 // The arguments of this process, as the kernel has them.
 std::string command_line() {
   std::ifstream file("/proc/self/cmdline", std::ios::binary);
   const std::string all((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
-  std::string json = "[";
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  json.begin_array();
   for (size_t at = 0; at < all.size();) {
     const size_t end = std::min(all.find('\0', at), all.size());
-    if (at > 0) json += ',';
-    json += json_string(std::string_view(all).substr(at, end - at));
+    json.value(std::string_view(all).substr(at, end - at));
     at = end + 1;
   }
-  return json + "]";
+  return json.end_array().take();
 }
 
 // Those of Go's names that malloc has a number for.
 std::string memory_statistics() {
   const struct mallinfo2 info = mallinfo2();
-  std::string json = "{";
-  const auto add = [&](const char* name, size_t value) {
-    if (json.size() > 1) json += ',';
-    json += json_string(name) + ":" + std::to_string(value);
-  };
-  add("Alloc", info.uordblks + info.hblkhd);
-  add("Sys", info.arena + info.hblkhd);
-  add("HeapAlloc", info.uordblks + info.hblkhd);
-  add("HeapSys", info.arena + info.hblkhd);
-  add("HeapIdle", info.fordblks);
-  add("HeapInuse", info.uordblks + info.hblkhd);
-  return json + "}";
+  codec::JsonWriter json;
+  json.begin_object();
+  json.field("Alloc", info.uordblks + info.hblkhd);
+  json.field("Sys", info.arena + info.hblkhd);
+  json.field("HeapAlloc", info.uordblks + info.hblkhd);
+  json.field("HeapSys", info.arena + info.hblkhd);
+  json.field("HeapIdle", info.fordblks);
+  json.field("HeapInuse", info.uordblks + info.hblkhd);
+  return json.end_object().take();
 }
 
 }  // namespace
@@ -67,10 +58,11 @@ web::Answer metrics_answer(const metrics::Registry& registry, const Metrics& own
 web::Answer version_answer(const State& state) {
   const Versions versions = state.versions();
   web::Answer answer;
-  const std::string cluster = versions.cluster.empty() ? "not_decided" : versions.cluster;
-  const std::string storage = versions.storage.empty() ? "unknown" : versions.storage;
-  answer.body = "{\"etcdserver\":" + json_string(versions.server) + ",\"etcdcluster\":" +
-                json_string(cluster) + ",\"storage\":" + json_string(storage) + "}";
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  json.begin_object().field("etcdserver", versions.server);
+  json.field("etcdcluster", versions.cluster.empty() ? "not_decided" : versions.cluster);
+  json.field("storage", versions.storage.empty() ? "unknown" : versions.storage);
+  answer.body = json.end_object().take();
   return answer;
 }
 
@@ -85,7 +77,8 @@ web::Answer debug_variables_answer(const State& state) {
   answer.body = "{\n";
   for (const auto& [name, value] : variables) {
     if (answer.body.size() > 2) answer.body += ",\n";
-    answer.body += json_string(name) + ": " + value;
+    codec::append_json_string(answer.body, name, codec::JsonEscaping::kMinimal);
+    answer.body += ": " + value;
   }
   answer.body += "\n}\n";
   return answer;

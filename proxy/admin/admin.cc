@@ -3,10 +3,10 @@
 #include <functional>
 #include <utility>
 
+#include "common/codec/json_writer.h"
 #include "common/httpio/one_request.h"
 #include "common/web/answer.h"
 #include "etcd/client/methods.h"
-#include "etcd/transcode/envelope.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/read_probe.h"
 
@@ -46,9 +46,9 @@ class ReadCheck final : public Waiting {
 web::Answer health_answer(const std::string& reason) {
   web::Answer answer;
   answer.content_type = "text/plain; charset=utf-8";
-  answer.body = reason.empty() ? R"({"health":"true","reason":)" : R"({"health":"false","reason":)";
-  transcode::append_json_string(reason, answer.body);
-  answer.body += '}';
+  codec::JsonWriter json(codec::JsonEscaping::kMinimal);
+  json.begin_object().field("health", reason.empty() ? "true" : "false");
+  answer.body = json.field("reason", reason).end_object().take();
   if (!reason.empty()) {
     answer.status = 503;
     answer.headers.add("x-content-type-options", "nosniff");

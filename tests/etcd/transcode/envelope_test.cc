@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/codec/json_string.h"
 #include "proto/rpc.pb.h"
 #include "tests/etcd/transcode/transcode_testing.h"
 
@@ -40,7 +41,7 @@ TEST(ErrorBody, RoutingErrors) {
 TEST(JsonString, EscapesAndReplaces) {
   const auto quoted = [](std::string_view text) {
     std::string out;
-    append_json_string(text, out);
+    codec::append_json_string(out, text, codec::JsonEscaping::kMinimal);
     return out;
   };
   EXPECT_EQ(quoted(""), R"("")");
@@ -57,7 +58,7 @@ TEST(JsonString, IsWhatTheReaderReads) {
   std::string all;
   for (int c = 0; c < 128; ++c) all += static_cast<char>(c);
   std::string json = "{\"token\":";
-  append_json_string(all, json);
+  codec::append_json_string(json, all, codec::JsonEscaping::kMinimal);
   json += "}";
   const auto bytes =
       transcoder().json_to_proto(etcdserverpb::AuthenticateResponse::default_instance(), json);
