@@ -88,7 +88,7 @@ ROWS = {
     "member/wal": f"{FILES} cluster/deleted_files",
     "member/watch": f"{STORE} e2e/watch_* e2e/idle_watchers e2e/large_delete",
 
-    "proxy": f"{REQUEST_PATH} {ROUTES} e2e/routes e2e/tls e2e/signals e2e/upgrade e2e/metrics compatibility/metrics",
+    "proxy": f"{REQUEST_PATH} {ROUTES} e2e/routes e2e/tls e2e/signals e2e/lifecycle e2e/upgrade e2e/metrics compatibility/metrics",
     "proxy/admin": f"{ROUTES} e2e/metrics",
     "proxy/agent": f"{SERVICES} e2e/upgrade sim/seeds",
     "proxy/agent/templates": "e2e/template* e2e/discovery_consumers sim/seeds",
@@ -96,7 +96,7 @@ ROWS = {
     "proxy/dns": "e2e/dns* e2e/discovery_consumers sim/seeds",
     "proxy/kept": "test_proxy_agent e2e/host_trouble",
     "proxy/identity": "e2e/certificate_users e2e/certificate_waits e2e/auth_callers e2e/credentials",
-    "proxy/key_space": f"{REQUEST_PATH} e2e/namespace e2e/routes e2e/deep_requests e2e/proxy_large_events",
+    "proxy/key_space": f"{REQUEST_PATH} e2e/namespace e2e/routes e2e/deep_requests e2e/proxy_large_events conformance/namespace-*",
     "proxy/layer4": "e2e/gateway",
     "proxy/limits": f"{REQUEST_PATH} e2e/strangers e2e/routes",
     "proxy/locks": "clients/*-brief e2e/namespace e2e/certificate_waits",
@@ -108,7 +108,8 @@ ROWS = {
                       "e2e/upstreams conformance/cluster-mirror-*",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "
-                      "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct cluster/history_proxy",
+                      "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct e2e/faults e2e/frozen_members e2e/rolling "
+                      "e2e/deadlines cluster/history_proxy",
     "proxy/usage": "e2e/usage",
 
     "ctl": TOOL,

@@ -19,7 +19,6 @@ from report import Report
 from stages import STAGES
 
 SKIPPED = 77
-CHANGED = "changed"  # takes the place of a stage's name with --changed
 # CTest keeps 1 kB of a passed test's output by default, which would hide skipped cases.
 OUTPUT_BYTES = 4 << 20
 
@@ -44,6 +43,7 @@ class Runner:
         self.report = Report()
         self.catalogs: dict[str, list[Test]] = {}
         self.times: list[str] = []
+        self.failed_queues: list[pathlib.Path] = []
 
     def registered(self, preset: str) -> list[Test]:
         if preset not in self.catalogs:
@@ -51,61 +51,65 @@ class Runner:
             self.catalogs[preset] = catalog.read(ROOT / "build" / preset)
         return self.catalogs[preset]
 
-    def select(self, name: str, candidates: list[Test]) -> list[Test]:
-        preset, include, exclude = STAGES[name].preset, self.options.include, self.options.exclude
+    def select(self, name: str, preset: str, candidates: list[Test]) -> list[Test]:
+        include, exclude = self.options.include, self.options.exclude
         tests = [part for test in candidates for part in stages.split_go_cases(test) if stages.stage_of(part, preset) == name]
         if preset == "release" and not self.options.dynamic:
             tests = [variant for test in tests for variant in programs.shipped(test)]
         return [test for test in tests
                 if (not include or test.matches(include)) and not (exclude and re.search(exclude, test.name))]
 
-    def run_stage(self, name: str) -> None:
-        stage, began = STAGES[name], time.monotonic()
-        if stage.preset == "fuzz":
-            shell("install_dependencies", *stage.packages)
+    def run_stages(self, names: list[str], preset: str) -> None:
+        began = time.monotonic()
+        if preset == "fuzz":
+            shell("install_dependencies", *STAGES["fuzz"].packages)
             if not shutil.which("clang++-14"):
                 self.report.skip("fuzz/*", "clang++-14 is not installed")
                 return
-        tests = self.select(name, self.registered(stage.preset))
-        if not tests:
-            if not (self.options.include or self.options.exclude):
-                self.report.failed.append(f"the build registers no test of stage {name}")
-            return
-        self.build_and_run(name, stage, tests, began)
+        by_stage = {name: self.select(name, preset, self.registered(preset)) for name in names}
+        if not (self.options.include or self.options.exclude):
+            self.report.failed += [f"the build registers no test of stage {name}" for name, tests in by_stage.items() if not tests]
+        self.build_and_run(preset, by_stage, began)
 
     def run_changed(self, files: list[str]) -> None:
-        """Runs the tests of all stages together, so that no core idles at the end of each."""
         began, registered = time.monotonic(), self.registered("release")
         names = selection.Selector(registered).covering(files)
         covering = [selection.with_lint_scope(test, files) for test in registered if test.name in names]
         if others := [test.name for test in covering if stages.stage_of(test, "release") not in stages.CI_STAGES]:
             print(f"Related tests outside CI's stages, which you can run with -R: {' '.join(others)}")
-        by_stage = {name: tests for name in stages.CI_STAGES
-                    if STAGES[name].preset == "release" and (tests := self.select(name, covering))}
-        if by_stage:
-            stage = stages.joined(f"tests from the stages {', '.join(by_stage)}", list(by_stage))
-            self.build_and_run(CHANGED, stage, [test for tests in by_stage.values() for test in tests], began)
+        self.build_and_run("release", {name: self.select(name, "release", covering) for name in stages.CI_STAGES}, began)
 
-    def build_and_run(self, name: str, stage: stages.Stage, tests: list[Test], began: float) -> None:
-        print(f"== {name}: {stage.summary}", flush=True)
+    def build_and_run(self, preset: str, by_stage: dict[str, list[Test]], began: float) -> None:
+        """Runs the tests of these stages as one queue, so that no core idles at the end of each."""
+        parts = {name: stages.with_extras(STAGES[name], tests) for name, tests in by_stage.items() if tests}
+        if not parts:
+            return
+        print(*(f"== {name}: {part.summary}" for name, part in parts.items()), sep="\n", flush=True)
+        queue = stages.joined("+".join(parts), list(parts.values()))
+        # For require_declared in lib/dependencies.sh.
+        tests = [test if test.is_gtest else test.with_environment(GATEHOUSE_STAGE_NEEDS=":".join(part.needs))
+                 for name, part in parts.items() for test in by_stage[name]]
         outputs = outputs_of(tests[0].build)
         targets = sorted({target for test in tests for target in stages.targets_of(test, outputs)})
         if not self.options.include:
-            targets += stage.targets
+            targets += queue.targets
         if self.options.list:
-            print(*(test.name for test in tests), f"Builds in {stage.preset}: {' '.join(targets)}",
-                  *(f"Needs: {command}" for command in stage.needs), sep="\n")
+            print(*(test.name for test in tests), f"Builds in {preset}: {' '.join(targets)}",
+                  *(f"Needs: {command}" for command in queue.needs), sep="\n")
             return
-        shell("install_dependencies", *stage.packages)
-        self.fetch_prerequisites(stage)
+        shell("install_dependencies", *queue.packages)
+        self.fetch_prerequisites(queue)
         if targets:
-            shell("build_preset", stage.preset, "--", *targets)
+            shell("build_preset", preset, "--", *targets)
         built = time.monotonic()
-        self.run_ctest(name, stage, tests)
-        self.times.append(f"Stage {name}: {built - began:.0f} s to build, {time.monotonic() - built:.0f} s to test")
+        seconds = self.run_ctest(ROOT / "build/stages" / queue.summary / preset, queue, tests)
+        self.times.append(f"Preset {preset}: {built - began:.0f} s to fetch and build, {time.monotonic() - built:.0f} s to test")
+        for name in parts:
+            own = {test.name for test in by_stage[name]}
+            total = sum(each for case, each in seconds.items() if case in own or case.partition("/")[0] in own)
+            self.times.append(f"  Stage {name}: its tests add up to {total:.0f} s")
 
     def fetch_prerequisites(self, stage: stages.Stage) -> None:
-        os.environ["GATEHOUSE_STAGE_NEEDS"] = ":".join(stage.needs)  # for require_declared in lib/dependencies.sh
         if "GATEHOUSE_ORACLE" not in os.environ:
             subprocess.run(["tests/oracle/unpack"], stdout=subprocess.DEVNULL, check=True)
         for command in stage.needs:
@@ -118,8 +122,8 @@ class Runner:
                 print(done.stderr, file=sys.stderr)
                 self.report.failed.append(command)
 
-    def run_ctest(self, name: str, stage: stages.Stage, tests: list[Test]) -> None:
-        directory = ROOT / "build/stages" / name
+    def run_ctest(self, directory: pathlib.Path, stage: stages.Stage, tests: list[Test]) -> dict[str, float]:
+        """Returns each test's duration."""
         directory.mkdir(parents=True, exist_ok=True)
         # Scripts start first, so that the short unit tests fill the idle time at the end.
         ordered = sorted(tests, key=lambda test: test.is_gtest)
@@ -135,10 +139,12 @@ class Runner:
             command += [flag, pattern] if pattern else []
         code = subprocess.run([*command, *self.ctest_options], stdin=subprocess.DEVNULL, check=False).returncode
         failed_before = len(self.report.failed)
-        if results.exists():
-            self.report.read_junit(name, results)
+        seconds = self.report.read_junit(directory.name, results) if results.exists() else {}
         if code != 0 and len(self.report.failed) == failed_before:
-            self.report.failed.append(f"CTest exited with {code} in stage {name}")
+            self.report.failed.append(f"CTest exited with {code} in {directory}")
+        if len(self.report.failed) > failed_before:
+            self.failed_queues.append(directory)
+        return seconds
 
 
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
@@ -187,12 +193,21 @@ def chosen_files(options: argparse.Namespace) -> list[str]:
 
 def chosen_stages(options: argparse.Namespace) -> list[str]:
     if options.changed is not None:
-        return [CHANGED]
+        return []
     if options.full is not None:
         return options.full or list(STAGES)
     if options.ci:
         return list(stages.CI_STAGES)
-    return [name for name, stage in STAGES.items() if stage.preset == "release"] if options.include else ["default"]
+    return [name for name, stage in STAGES.items() if "release" in stage.presets] if options.include else ["default"]
+
+
+def queues_of(names: list[str]) -> list[tuple[list[str], str]]:
+    """Stages and their preset. CI's stages of one preset share a queue; the others need more of the machine."""
+    queues: dict[tuple[str, str], list[str]] = {}
+    for name in names:
+        for preset in STAGES[name].presets:
+            queues.setdefault(("" if name in stages.CI_STAGES else name, preset), []).append(name)
+    return [(members, preset) for (_, preset), members in queues.items()]
 
 
 def main() -> int:
@@ -201,17 +216,13 @@ def main() -> int:
     # Debian keeps tc and other tools that work in a user namespace off an ordinary user's PATH.
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     runner, names, began = Runner(options, ctest_options), chosen_stages(options), time.monotonic()
-    report, failed_stages = runner.report, []
+    report = runner.report
     try:
         subprocess.run(["cmake/install-dependencies", "tests"], check=True)
-        for name in names:
-            failed_before = len(report.failed)
-            if name == CHANGED:
-                runner.run_changed(chosen_files(options))
-            else:
-                runner.run_stage(name)
-            if len(report.failed) > failed_before:
-                failed_stages.append(name)
+        if options.changed is not None:
+            runner.run_changed(chosen_files(options))
+        for queue in queues_of(names):
+            runner.run_stages(*queue)
     except subprocess.CalledProcessError:
         report.failed.append("installing or building; see the error above")
     if options.list and not report.failed:
@@ -219,10 +230,10 @@ def main() -> int:
     if not (report.passed or report.failed or report.skips):
         report.failed.append("no test matches; tests/run --full --list shows the names")
 
-    for name in failed_stages:
-        subprocess.run([sys.executable, "tests/lib/failures.py", f"build/stages/{name}"], check=False)
+    for directory in runner.failed_queues:
+        subprocess.run([sys.executable, "tests/lib/failures.py", directory], check=False)
     print("", *runner.times, f"Total: {time.monotonic() - began:.0f} s, {sum(os.times()[:4]):.0f} s of CPU", sep="\n")
-    if CHANGED not in names and (others := [name for name in STAGES if name not in names]):
+    if names and (others := [name for name in STAGES if name not in names]):
         print(f"Stages not run: {', '.join(others)}. Run one with tests/run --full STAGE.")
     print(report.text(options.ci))
     return 0 if report.succeeded(options.ci) else 1

@@ -33,10 +33,12 @@ class Report:
         if name not in names:
             names.append(name)
 
-    def read_junit(self, stage: str, file: pathlib.Path) -> None:
+    def read_junit(self, preset: str, file: pathlib.Path) -> dict[str, float]:
+        """Returns each test's duration."""
+        seconds = {}
         for case in ElementTree.parse(file).iter("testcase"):
             name, output = case.attrib["name"], case.findtext("system-out", "")
-            self.seconds[f"{name} ({stage})"] = float(case.attrib["time"])
+            seconds[name] = self.seconds[f"{name} ({preset})"] = float(case.attrib["time"])
             reasons = SKIP_REASON.findall(output)
             # CTest also writes <skipped> for a test whose program is missing.
             skipped = any(mark.get("message", "").startswith("SKIP_") for mark in case.iter("skipped"))
@@ -48,7 +50,8 @@ class Report:
                 for reason in reasons:
                     self.skip(f"{name} (in part)", reason)
             else:
-                self.failed.append(f"{name} ({stage})")
+                self.failed.append(f"{name} ({preset})")
+        return seconds
 
     def succeeded(self, strict: bool) -> bool:
         return not self.failed and not (strict and self.skips)

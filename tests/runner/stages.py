@@ -6,6 +6,7 @@ build belongs to the default stage, so a new test needs no entry here unless it 
 
 import dataclasses
 import re
+from collections.abc import Sequence
 
 from catalog import Test
 
@@ -14,7 +15,7 @@ from catalog import Test
 class Stage:
     summary: str
     patterns: tuple[str, ...] = ()
-    preset: str = "release"
+    presets: tuple[str, ...] = ("release",)
     packages: tuple[str, ...] = ()  # groups of tests/lib/dependencies.sh
     needs: tuple[str, ...] = ()  # prerequisites; see below
     targets: tuple[str, ...] = ()  # built with the whole stage although no test runs them
@@ -42,46 +43,44 @@ STAGES = {
                      needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
     "lint": Stage("linters on the lines since the latest release, and clang's syntax check", (r"lint/(?!includes$).*",),
                   packages=("lint", "node"), jobs_per_core=1),
-    "heavy": Stage("simulator seeds, the benchmark tool, and the other tests that take the most CPU", (
+    "integration": Stage("the rest of CI's release build: simulator seeds, faults, overload, and comparisons with etcd 3.7 and the "
+                         "latest release", (
+        # Too much CPU for the default stage.
         r"sim/(raft-)?(seeds|replay)", r"sim_linearizability_test", r"test_port_corpus",
         r"test_member_(mvcc|watch|lease|raft_simulation)", r"test_proxy_mirror", r"test_common_tls_openssl", r"rpc_stock_test",
         r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/.*", r"crash/files",
-        r"conformance/(rest-1|(member|mirror)-grpc-etcd-3\.4)",
+        r"conformance/(rest-1|mirror-grpc-etcd-3\.4)",
         r"e2e/(client_memory|heavy_requests|greedy_readers|large_delete|large_responses|broken_responses|proxy_large_events)",
-        r"e2e/(fragmented_heap|setup|setup_groups|fleet|host_trouble|certificate_waits|mirror_auth|auth_changes.*|auth_callers|impaired_members)",
+        r"e2e/(fragmented_heap|setup|setup_groups|fleet|host_trouble|certificate_waits|mirror_auth|auth_changes.*|auth_callers)",
         r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
-    ), needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
-    "etcd": Stage("comparisons with etcd 3.7", (
+        # The proxy's mirrors, faults, life cycle and namespaces.
+        r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|watch_contract|balancing|gateway|lifecycle)",
+        r"e2e/(faults|proxy_faults|impaired_members|frozen_members|deadlines|rolling)", r"conformance/namespace-.*",
+        # With Go.
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
         r"cluster/(encodings|history_mixed)", r"clients/(scenarios|comparison)-brief", r"network/brief", r".*-go",
-    ), packages=("clients", "node", "network"), needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER), jobs_per_core=2),
-    "proxy": Stage("the proxy's mirrors, faults and balancing, the gateway, and the dashboards' rules and queries", (
-        r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|proxy_faults|balancing|gateway|watch_contract)",
-        r"dashboards/(rules|states|prometheus|overview)",
-    ), needs=(ETCD_37, NGINX_HAPROXY_PROMETHEUS), jobs_per_core=2),
-    "releases": Stage("flags, defaults, routes and metrics, compared with those recorded from the latest release",
-                      (r"compatibility/(flags|routes|metrics)",), jobs_per_core=2),
+        r"dashboards/(rules|states|prometheus|overview)", r"compatibility/(flags|routes|metrics)",
+    ), packages=("clients", "node", "network"), jobs_per_core=2,
+        needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER, NGINX_HAPROXY_PROMETHEUS)),
     "asan": Stage("unit tests and a cluster with faults under AddressSanitizer and UndefinedBehaviorSanitizer",
-                  (r"asan/cluster",), preset="asan-ubsan", needs=(HISTORY_CHECKER,), jobs_per_core=1),
-    "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples and dashboards", (
-        r"conformance/(oracles|cluster|namespace|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)",
+                  (r"asan/cluster",), presets=("asan-ubsan",), needs=(HISTORY_CHECKER,), jobs_per_core=1),
+    "extended": Stage("the remaining conformance, cluster, crash and end-to-end tests, examples, dashboards, S3 servers and the web page", (
+        r"conformance/(oracles|cluster|mirror-part)-.*", r"conformance/(etcdctl|rest|grpc)-(3|1-tls)", r"conformance/member-.*-etcd-3\.4",
         r"conformance/mirror-((etcdctl|random|rest)-.*|grpc-etcd-3\.7)", r"conformance/v2-(etcd-.*|proxy-.*|cluster)",
         r"conformance/(lock-election|grpc-1|etcdctl-1)", r"member/transport-interop", r"test_member_(wal|backend)/interop",
         r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
         r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
         r"cluster/autopilot_(join|space)", r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
-        r"e2e/(lifecycle|slow_clients|discovery|registration|proxy_weaknesses)",
+        r"e2e/(slow_clients|discovery|registration|proxy_weaknesses|odd_requests|memory|slow_disk)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|gone_clients)",
-        r"e2e/(frozen_members|odd_requests|memory|deadlines|rolling|faults|slow_disk)",
-        r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults)",
+        r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults|backup_s3)", r"ui/.*",
     ), packages=("clients", "node"), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
-    "clients": Stage("Go, Python, Node.js and Java clients during faults and beside demanding readers; proxied against direct clients",
-                     (r"clients/(scenarios|endurance|comparison|apiserver)",), packages=("clients", "node"), needs=(ETCD_37, *DRIVERS)),
-    "network": Stage("clusters of Gatehouse and of etcd with DNS names, firewalls, delay and failing hosts, in network namespaces",
-                     (r"network/.*",), packages=("network",), needs=(ETCD_37,)),
+    "network": Stage("client libraries during faults, proxied against direct clients, and clusters with DNS names, firewalls and delay",
+                     (r"clients/(scenarios|endurance|comparison|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
+                     needs=(ETCD_37, *DRIVERS)),
     "compatibility": Stage("tests that run an earlier release or its end-to-end tests", (
         r"compatibility/(?!differences$).*", r"cluster/history_upgrade", r"e2e/stolen_host",
     ), packages=("s3",), jobs_per_core=1, needs=(
@@ -90,33 +89,30 @@ STAGES = {
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     ), needs=(ETCD_37, ETCD_36)),
-    "asan-soak": Stage("the cluster of the asan stage for five minutes", (r"asan/.*",), preset="asan-ubsan",
-                       needs=(HISTORY_CHECKER,)),
-    "tsan": Stage("unit tests with threads and a cluster with faults under ThreadSanitizer", (r"tsan/.*",),
-                  preset="tsan", needs=(HISTORY_CHECKER,), jobs_per_core=1),
+    "sanitizers": Stage("the cluster of the asan stage for five minutes, and the same and the unit tests with threads under ThreadSanitizer",
+                        (r"[at]san/.*",), presets=("asan-ubsan", "tsan"), needs=(HISTORY_CHECKER,), jobs_per_core=1),
     "fuzz": Stage("every fuzz target: ten minutes for each program's client port, the parsers briefly", (r"fuzz/.*",),
-                  preset="fuzz", packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
-    "s3": Stage("backup and restore with SeaweedFS and MinIO", (r"e2e/backup_s3",), packages=("s3",), needs=S3_SERVERS),
-    "browser": Stage("the web page in Chromium", (r"ui/.*",), packages=("browser",),
-                     needs=(ETCD_37, NGINX_HAPROXY_PROMETHEUS)),
-    "bare": Stage("the quickstart on freshly installed Debian 12 and 13, and the default stage on 13 as an ordinary user",
-                  (r"packages/quickstart-.*",), packages=("chroot",)),
-    "libraries": Stage("unit tests and the quickstart's checks with a current compiler and libraries from conda-forge",
-                       (r"packages/current_libraries",)),
-    "arm64": Stage("the arm64 archive, cross-compiled and run under qemu-user", (r"packages/arm64",), packages=("arm64",)),
-    "packages": Stage("the archive, the image, packages, source installs and Kubernetes", (r"packages/(?!manuals$).*",),
-                      packages=("chroot", "image"), needs=(ETCD_37,)),
-    "guest": Stage("the packages, the image and the manual's procedures in Debian guests under qemu", (r"guest/.*|examples/zero-downtime",),
-                   packages=("chroot", "guest"), needs=(RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B, RELEASE_98E5B760)),
+                  presets=("fuzz",), packages=("fuzz",), targets=("fuzz-targets",), jobs_per_core=1),
+    "systems": Stage("freshly installed Debian 12 and 13, a current compiler and libraries, and arm64 under qemu-user",
+                     (r"packages/(quickstart-.*|current_libraries|arm64)",), packages=("chroot", "arm64")),
+    "packages": Stage("the archive, the image, packages, source installs, Kubernetes, and the manual's procedures in Debian guests",
+                      (r"packages/(?!manuals$).*", r"guest/.*", r"examples/zero-downtime"), packages=("chroot", "image"), needs=(ETCD_37,)),
 }
-CI_STAGES = ("default", "lint", "heavy", "etcd", "proxy", "releases", "asan")
+# What single tests need besides. It is fetched only if they run.
+EXTRAS = {
+    r"e2e/backup_s3": Stage("S3 servers", packages=("s3",), needs=S3_SERVERS),
+    r"ui/.*": Stage("Chromium", packages=("browser",)),
+    r"guest/.*|examples/zero-downtime": Stage("qemu and earlier releases", packages=("guest",),
+                                              needs=(RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B, RELEASE_98E5B760)),
+}
+CI_STAGES = ("default", "lint", "integration", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
 # earlier run in the same directory.
 LONG = (r"lint/(tidy|clang)|[at]san/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
         r"e2e/(mirror_auth|broken_responses|auth_changes.*|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
         r"e2e/proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief")
 
-# Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the etcd stage.
+# Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the integration stage.
 WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impaired_members|in_place|local_services|mirror_auth|"
                  r"borrowed_mirrors|option_logs|restore|changes|export|wrong_cluster)|cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
@@ -130,17 +126,24 @@ WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e
 def stage_of(test: Test, preset: str) -> str | None:
     """Returns None for a test that this preset registers but that only runs in another one."""
     for name, stage in STAGES.items():
-        if stage.preset == preset and any(re.fullmatch(pattern, test.name) for pattern in stage.patterns):
+        if preset in stage.presets and any(re.fullmatch(pattern, test.name) for pattern in stage.patterns):
             return name
     if preset == "asan-ubsan":
         return "asan" if test.is_gtest and test.suite in ("common", "etcd", "member", "proxy", "fuzz") else None
     return "default" if preset == "release" else None
 
 
-def joined(summary: str, names: list[str]) -> Stage:
-    """A stage that can run the tests of all these stages of the release build."""
-    return Stage(summary, packages=tuple(dict.fromkeys(group for name in names for group in STAGES[name].packages)),
-                 needs=tuple(dict.fromkeys(command for name in names for command in STAGES[name].needs)), jobs_per_core=2)
+def joined(summary: str, parts: Sequence[Stage]) -> Stage:
+    """A stage with the packages, prerequisites and targets of all parts."""
+    return Stage(summary, packages=tuple(dict.fromkeys(group for part in parts for group in part.packages)),
+                 needs=tuple(dict.fromkeys(command for part in parts for command in part.needs)),
+                 targets=tuple(target for part in parts for target in part.targets),
+                 jobs_per_core=max(part.jobs_per_core for part in parts))
+
+
+def with_extras(stage: Stage, tests: list[Test]) -> Stage:
+    extras = [extra for pattern, extra in EXTRAS.items() if any(re.fullmatch(pattern, test.name) for test in tests)]
+    return dataclasses.replace(joined(stage.summary, [stage, *extras]), jobs_per_core=stage.jobs_per_core)
 
 
 def split_go_cases(test: Test) -> list[Test]:

@@ -10,6 +10,7 @@ from unittest import mock
 
 import catalog
 import lint
+import main
 import programs
 import stages
 from report import Report
@@ -25,16 +26,13 @@ add_test(NAME failing COMMAND false)
 add_test(NAME unbuilt COMMAND ${CMAKE_BINARY_DIR}/bin/tool)
 """
 SCRIPTS = """
-foreach(name e2e/sample crash/disk)
+foreach(name e2e/tls crash/disk)
   add_test(NAME ${name} COMMAND python3 ${CMAKE_SOURCE_DIR}/sample_test.py ${CMAKE_BINARY_DIR}/bin/gatehouse-proxy)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT GATEHOUSE_MEMBER=${CMAKE_BINARY_DIR}/bin/gatehouse-member)
 endforeach()
 """
 SAMPLE = """
 import os, sys
-class Sample:
-    def test_plain(self): pass
-    def test_secure(self): certificates.make()
 print("got", os.environ["GATEHOUSE_MEMBER"], *sys.argv[1:])
 """
 GO_SAMPLE = """
@@ -78,31 +76,28 @@ class Tools(unittest.TestCase):
         self.assertEqual([stages.stage_of(test, "release") for test in tests], ["default", "soak", "default", "default"])
         self.assertEqual(stages.targets_of(tests[-1], {"bin/tool": "LINK", "bin/other": "LINK"}), {"bin/tool"})
 
-    def test_scripts_get_the_shipped_programs_and_tls_cases_get_both_engines(self):
+    def test_scripts_get_the_shipped_programs_and_tests_of_tls_get_both_engines(self):
         self.write("sample_test.py", SAMPLE)
         self.configure(SCRIPTS)
         tests = [variant for test in catalog.read(self.root / "build")[-2:] for variant in programs.shipped(test)]
         self.write("stage/CTestTestfile.cmake", "".join(test.definition for test in tests))
-        for name, expected in {"e2e/sample": "static/gatehouse-member static/gatehouse-proxy",
-                               "e2e/sample-mbedtls": "mbedtls/gatehouse-member mbedtls/gatehouse-proxy -k *.test_secure",
+        for name, expected in {"e2e/tls": "static/gatehouse-member static/gatehouse-proxy",
+                               "e2e/tls-mbedtls": "mbedtls/gatehouse-member mbedtls/gatehouse-proxy",
                                "crash/disk": "gatehouse-member gatehouse-proxy"}.items():
             output = self.command("ctest", "--test-dir", "stage", "-V", "-R", f"^{name}$").stdout
             self.assertIn(f"got {expected}\n", output.replace(f"{self.root}/build/bin/", ""))
         self.assertIn("static-programs", stages.targets_of(tests[0], {"bin/static/gatehouse-member": "LINK"}))
 
-    def test_tls_in_a_fixture_repeats_the_whole_script(self):
-        self.configure(SCRIPTS)
-        test = catalog.read(self.root / "build")[-2]
-        self.write("sample_test.py", SAMPLE.replace("test_secure", "setUp"))
-        self.assertEqual(programs.tls_arguments(test), [])
-        self.write("sample_test.py", SAMPLE.replace("certificates.make()", "pass"))
-        self.assertIsNone(programs.tls_arguments(test))
+    def test_only_the_stages_of_ci_share_a_queue(self):
+        self.assertEqual(main.queues_of([*stages.CI_STAGES, "extended", "sanitizers"]), [
+            (["default", "lint", "integration"], "release"), (["asan"], "asan-ubsan"), (["extended"], "release"),
+            (["sanitizers"], "asan-ubsan"), (["sanitizers"], "tsan")])
 
-    def test_cases_that_need_go_run_once_and_only_in_the_etcd_stage(self):
+    def test_cases_that_need_go_run_once_and_only_in_the_integration_stage(self):
         self.write("sample_test.py", GO_SAMPLE)
-        self.configure(SCRIPTS.replace("e2e/sample", "e2e/restore"))
+        self.configure(SCRIPTS.replace("e2e/tls", "e2e/restore"))
         parts = stages.split_go_cases(catalog.read(self.root / "build")[-2])
-        self.assertEqual([stages.stage_of(part, "release") for part in parts], ["default", "etcd"])
+        self.assertEqual([stages.stage_of(part, "release") for part in parts], ["default", "integration"])
         self.write("stage/CTestTestfile.cmake", "".join(programs.shipped(part)[0].definition for part in parts))
         for part, expected in zip(parts, (["Mixed.test_plain"], ["Marked.test_plain", "Marked.test_with_go", "Mixed.test_with_go"])):
             output = self.command("ctest", "--test-dir", "stage", "-V", "-R", f"^{part.name}$").stdout
