@@ -126,8 +126,9 @@ OptionList listening() {
        .type = Type::kBytes,
        .default_text = "1.5MiB",
        .group = group,
-       .help = "maximum size of a client request; if unset, it is at least --max-send-bytes; as in "
-               "etcd, gRPC messages may be 512KiB larger",
+       .help =
+           "maximum size of a client request; if unset, it is raised to --max-send-bytes, which "
+           "is 10MiB by default; as in etcd, gRPC messages may be 512KiB larger",
        .validate = within<1, kMaxRequestBytes>},
       {"enable-v2", Type::kBool, "false", group, "serve the v2 API (/v2/keys) from the v3 store"},
       {.name = "v2-key-prefix",

@@ -71,9 +71,17 @@ void Translator::destination() {
            ", which other hosts cannot reach; set --advertise-client-url");
     }
   }
-  if (!options_.advertise_client_url.empty()) {
-    wrong("advertise-client-url",
-          address_of(called("advertise-client-url"), options_.advertise_client_url).status());
+  if (const std::string& url = options_.advertise_client_url; !url.empty()) {
+    const Result<net::Address> address = address_of(called("advertise-client-url"), url);
+    wrong("advertise-client-url", address.status());
+    if (options_.client_tls && address.ok() && address->kind == net::Address::Kind::kTcp &&
+        address->security == net::Address::Security::kUnstated &&
+        settings_.string("resolver-prefix").empty()) {
+      warn(
+          "--advertise-client-url has no scheme, so some clients will not use TLS; set it to "
+          "https://" +
+          url);
+    }
   }
   options_.key_namespace = settings_.string("namespace");
   member_tls();

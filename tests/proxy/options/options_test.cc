@@ -414,6 +414,8 @@ TEST(Options, WhatIsNotSaidFollowsWhatIs) {
   EXPECT_EQ(options({"--auto-tls", "--listen-addr=:7"}).advertise_client_url,
             "https://127.0.0.1:7");
   EXPECT_EQ(options({"--auto-tls", "--listen-addr=unix:/x"}).advertise_client_url, "unixs:/x");
+  EXPECT_THAT(options({"--auto-tls", "--advertise-client-url=x:1"}).warnings,
+              Contains(HasSubstr("set it to https://x:1")));
   const std::string anywhere = "--listen-addr=0.0.0.0:7";
   EXPECT_THAT(options({anywhere}).warnings, Contains(HasSubstr("set --advertise-client-url")));
   EXPECT_THAT(options({anywhere, "--advertise-client-url=x:1"}).warnings, IsEmpty());
