@@ -55,6 +55,9 @@ class ByteStream {
   virtual size_t unsent() const = 0;
   // A backlog of output is on its way, and the peer's host acknowledges it. False if unknown.
   virtual bool delivering() const { return false; }
+  // The peer's host has acknowledged all that was sent, even if its process does not read. False if
+  // unknown.
+  virtual bool acknowledged() const { return false; }
 
   // Back-pressure towards the peer. Reading starts unpaused. A few bytes already read may still
   // arrive after a pause.

@@ -98,6 +98,8 @@ class ClientConnection final : private http::SessionHost,
   // The link is carrying earlier requests, or was a moment ago when this was last called. A late
   // answer then says nothing about the peer.
   bool uploading();
+  // See env::ByteStream::acknowledged().
+  bool acknowledged() const { return stream_ != nullptr && stream_->acknowledged(); }
 
   // Makes a live HTTP/2 peer send something, which heard_ms() then shows.
   void ping();

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <optional>
 
 #include "common/base/buffers.h"
 #include "common/base/check.h"
@@ -27,6 +28,16 @@ void enable_keepalive(int fd) {
   set(IPPROTO_TCP, TCP_KEEPINTVL, 15);
   set(IPPROTO_TCP, TCP_KEEPCNT, 9);
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
+std::optional<tcp_info> tcp_info_of(const uv_handle_t& handle) {
+  uv_os_fd_t fd = -1;
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (uv_fileno(&handle, &fd) != 0 || ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
+    return std::nullopt;
+  }
+  return info;
 }
 
 }  // namespace
@@ -229,13 +240,17 @@ size_t Socket::unacknowledged_bytes() const {
 bool Socket::delivering() const {
   constexpr size_t kMinBacklog = 4096;       // more than a few small requests
   constexpr uint32_t kMaxSilenceMs = 3'000;  // a full queue on the path drops retransmissions, too
-  uv_os_fd_t fd = -1;
-  tcp_info info{};
-  socklen_t size = sizeof info;
+  const std::optional<tcp_info> info = tcp_info_of(handle_->any);
   // Nothing is in flight to a process that has stopped reading, because its window is closed.
-  return uv_fileno(&handle_->any, &fd) == 0 &&
-         ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_unacked > 0 &&
-         info.tcpi_last_ack_recv < kMaxSilenceMs && unacknowledged_bytes() >= kMinBacklog;
+  return info && info->tcpi_unacked > 0 && info->tcpi_last_ack_recv < kMaxSilenceMs &&
+         unacknowledged_bytes() >= kMinBacklog;
+}
+
+bool Socket::acknowledged() const {
+  if (handle_->any.type != UV_TCP) return true;
+  const std::optional<tcp_info> info = tcp_info_of(handle_->any);
+  // One keepalive or window probe may be on its way.
+  return info && info->tcpi_unacked == 0 && info->tcpi_probes <= 1;
 }
 
 void Socket::limit_kernel_unsent(int bytes) {

@@ -44,6 +44,7 @@ class Socket final : public env::ByteStream {
   void write(std::string_view bytes) override;
   size_t unsent() const override;
   bool delivering() const override;
+  bool acknowledged() const override;
   void pause_reading() override;
   void resume_reading() override;
   void finish_writing() override;

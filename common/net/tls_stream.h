@@ -40,6 +40,7 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   void write(std::string_view bytes) override;
   size_t unsent() const override;
   bool delivering() const override { return lower_->delivering(); }
+  bool acknowledged() const override { return lower_->acknowledged(); }
   void reset_unless_finished() override { lower_->reset_unless_finished(); }
   void pause_reading() override;
   void resume_reading() override;

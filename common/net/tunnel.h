@@ -29,6 +29,7 @@ class Tunnel final : public env::ByteStream, private env::ByteStream::Sink {
   void write(std::string_view bytes) override { lower_->write(bytes); }
   size_t unsent() const override { return lower_->unsent(); }
   bool delivering() const override { return lower_->delivering(); }
+  bool acknowledged() const override { return lower_->acknowledged(); }
   void reset_unless_finished() override { lower_->reset_unless_finished(); }
   void pause_reading() override;
   void resume_reading() override;

@@ -93,7 +93,8 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void fail_waiting(const Status& why);
   void connect_now();
   void drain();
-  size_t replace_silent(uint64_t since_ms, const Status& why, const Keep& keep);
+  size_t suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep);
+  bool has_suspended() const { return std::ranges::any_of(connections_, &Connection::suspended); }
   uint64_t now_ms() const { return executor_.now_ms(); }
   bool uploading() const override {
     return std::any_of(connections_.begin(), connections_.end(),
@@ -116,8 +117,10 @@ class Subchannel::Impl final : public HttpCall::Owner,
     bool reserved = false;  // closed to lasting calls
     bool bypass = false;
     uint64_t ready_at_ms = 0;
-    std::unique_ptr<env::Timer> silence;  // see replace_silent()
-    uint64_t pinged_ms = 0;
+    std::unique_ptr<env::Timer> silence;  // see suspend_silent()
+    std::optional<uint64_t> pinged_ms;
+
+    bool suspended() const { return silence != nullptr; }
   };
   struct Target final : CallTarget {
     Target(Impl& the_owner, Traffic the_traffic) : owner(the_owner), traffic(the_traffic) {}
@@ -146,6 +149,7 @@ class Subchannel::Impl final : public HttpCall::Owner,
   void connect();
   void retry();
   void give_up(Connection& connection);
+  void check_suspended(Connection& connection, uint64_t since_ms, const Status& why, Keep& keep);
   Connection& find(const ClientConnection& link);
   Status unreachable() const;
   size_t count(ClientConnection::State state) const;
@@ -406,38 +410,67 @@ void Subchannel::Impl::drain() {
     // A canceled attempt closes only at the end of the turn. It must neither delay a new attempt
     // nor fail the calls that wait for one.
     if (!connection.was_ready) connection.given_up = true;
-    connection.link->drain();
+    if (!connection.suspended()) connection.link->drain();
   }
   update_state();
 }
 
-size_t Subchannel::Impl::replace_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
-  size_t replaced = 0;
+size_t Subchannel::Impl::suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
+  size_t suspended = 0;
   for (Connection& connection : connections_) {
-    ClientConnection& link = *connection.link;
+    const ClientConnection& link = *connection.link;
     const bool open = link.state() == ClientConnection::State::kReady ||
                       link.state() == ClientConnection::State::kDraining;
-    if (!open || link.heard_ms() >= since_ms) continue;
-    if (connection.silence &&
-        (connection.silence->armed() || now_ms() < connection.pinged_ms + kMinPingIntervalMs)) {
-      continue;
-    }
-    ++replaced;
+    if (!open || link.heard_ms() >= since_ms || connection.suspended()) continue;
+    ++suspended;
     connection.given_up = true;
-    link.ping();  // its calls may have nothing to receive for a long time
-    connection.pinged_ms = now_ms();
-    link.drain();
-    connection.silence = std::make_unique<env::Timer>(executor_, [=, this, &link] {
-      if (link.heard_ms() >= since_ms) return;
-      keep(now_ms() - since_ms) ? find(link).silence->arm(kSilenceCheckMs) : link.close(why);
-    });
+    connection.silence =
+        std::make_unique<env::Timer>(executor_, [this, &link, since_ms, why, own = keep]() mutable {
+          check_suspended(find(link), since_ms, why, own);
+        });
     connection.silence->arm(0);
   }
-  if (replaced == 0) return 0;
+  if (suspended == 0) return 0;
   for (Connection& each : connections_) each.bypass = false;
   last_error_ = why;
   retry();
-  return replaced;
+  return suspended;
+}
+
+void Subchannel::Impl::check_suspended(Connection& connection, uint64_t since_ms, const Status& why,
+                                       Keep& keep) {
+  ClientConnection& link = *connection.link;
+  connection.silence->arm(kSilenceCheckMs);
+  if (link.heard_ms() < since_ms) {
+    // Its calls may have nothing to receive for a long time.
+    const std::optional<uint64_t> last_ms = connection.pinged_ms;
+    if (!last_ms || (*last_ms < since_ms && now_ms() >= *last_ms + kMinPingIntervalMs)) {
+      connection.pinged_ms = now_ms();
+      link.ping();
+    }
+    if (!keep(now_ms() - since_ms, link.acknowledged())) link.close(why);
+    return;
+  }
+  const bool replaced =
+      accepts_calls() || !connection.verified || link.state() != ClientConnection::State::kReady;
+  if (!replaced && has_unverified()) return;  // that one may yet be refused
+  connection.silence->cancel();
+  executor_.destroy_later(std::move(connection.silence));
+  if (replaced) {
+    link.drain();
+    if (listener_ != nullptr) listener_->on_suspension_ended();
+    return;
+  }
+  for (Connection& each : connections_) {
+    if (each.was_ready || std::exchange(each.given_up, true)) continue;
+    each.link->drain();  // cancels the attempt
+  }
+  connection.given_up = false;
+  failing_ = false;
+  last_error_ = Status();
+  update_state();
+  if (options_.verify_connections) listener_->on_unverified_connection();
+  open_waiting();
 }
 
 Subchannel::Impl::Connection& Subchannel::Impl::find(const ClientConnection& link) {
@@ -470,6 +503,7 @@ void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnect
       connections_.erase(connections_.begin() + (found - connections_.data()));
       give_up(lost);
       executor_.destroy_later(std::move(lost.link));
+      if (lost.suspended() && listener_ != nullptr) listener_->on_suspension_ended();
       break;
     }
   }
@@ -559,9 +593,10 @@ void Subchannel::refuse_unverified(const Status& why) { impl_->refuse_unverified
 void Subchannel::fail_waiting(const Status& why) { impl_->fail_waiting(why); }
 void Subchannel::connect_now() { impl_->connect_now(); }
 void Subchannel::drain() { impl_->drain(); }
-size_t Subchannel::replace_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
-  return impl_->replace_silent(since_ms, why, keep);
+size_t Subchannel::suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
+  return impl_->suspend_silent(since_ms, why, keep);
 }
+bool Subchannel::has_suspended() const { return impl_->has_suspended(); }
 bool Subchannel::uploading() const { return impl_->uploading(); }
 bool Subchannel::congested(uint64_t waited_ms) const {
   return impl_->congested(waited_ms, impl_->now_ms());

@@ -72,8 +72,11 @@ class Subchannel final : public CallTarget {
     // between. `why` is the last error in kTransientFailure, otherwise OK.
     virtual void on_subchannel_state(Subchannel& subchannel, ChannelState state,
                                      const Status& why) = 0;
-    // With verify_connections: a new connection is ready. Must not start calls.
+    // With verify_connections: a new connection is ready, or a suspended one is again. Must not
+    // start calls.
     virtual void on_unverified_connection() {}
+    // A suspended connection has closed, or is draining. Must not start calls.
+    virtual void on_suspension_ended() {}
 
    protected:
     ~Listener() = default;
@@ -129,11 +132,13 @@ class Subchannel final : public CallTarget {
   // connection attempt is canceled, which does not count as a failure.
   void drain();
 
-  // Replaces the connections on which nothing has arrived since `since_ms`, and returns how many
-  // there were. Their calls continue. While such a connection stays silent, its own copy of `keep`
-  // is asked repeatedly whether to wait longer. If not, it is closed and its calls end with `why`.
-  using Keep = std::function<bool(uint64_t silent_ms)>;
-  size_t replace_silent(uint64_t since_ms, const Status& why, const Keep& keep);
+  // Suspends the connections on which nothing has arrived since `since_ms`, dials a new one, and
+  // returns how many there were. Their calls continue. While a suspended connection stays silent,
+  // its own copy of `keep` is asked repeatedly whether to wait longer; if not, it is closed and its
+  // calls end with `why`. If it speaks before it has been replaced, it takes calls again.
+  using Keep = std::function<bool(uint64_t silent_ms, bool acknowledged)>;
+  size_t suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep);
+  bool has_suspended() const;
   // See httpio::ClientConnection::uploading().
   bool uploading() const;
   // See HttpCall::Owner::congested().

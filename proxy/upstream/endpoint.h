@@ -9,8 +9,9 @@
 // A connection that breaks is noticed at once. A member that is connected but does not serve is
 // found by the probe, Maintenance.Status (endpoint_probes.cc). One loop sends it for all. Only a
 // connection with streams or slow calls is also probed itself, because nothing else would show that
-// it alone has died. If nothing at all arrives after a probe, the connection is replaced, and reads
-// and streams move. Writes stay on it, as a direct client's would, because they may still arrive.
+// it alone has died. If nothing at all arrives after a probe, the connection is suspended, another
+// is dialed, and reads and streams move. Writes stay, because they may still arrive. Until it is
+// closed, the suspended connection also keeps the address from changing to another cluster.
 //
 // On a slow link, one client's downloads would delay the others' renewals and writes by seconds.
 // While they delay the probe, those calls and the probes use a connection of their own.
@@ -54,7 +55,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   static constexpr uint64_t kStreamProbeMs = 3000;
   // Even an idle connection is probed once in this many intervals, so that firewalls keep it.
   static constexpr uint64_t kMaxSharedIntervals = 30;
-  // A connection that still carries writes is reset once it has been silent for this long.
+  // A suspended connection is reset after this silence, unless its host acknowledges it.
   static constexpr uint64_t kMaxSilenceMs = 15'000;
   // The bypass opens when a probe is this late, and closes when downloads have paused for so long.
   static constexpr uint64_t kBypassAfterMs = 250;
@@ -178,6 +179,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // endpoint_identity.cc
   Result<std::string> on_dial();
   void on_unverified_connection() override;
+  void on_suspension_ended() override;
   // Records which server has answered a probe. Returns false if the answer must be ignored.
   bool identify(const StatusProbe::Answer& answer);
   bool is_trusted(const Identity& found);
@@ -263,6 +265,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   Outlier outlier_;
   env::Timer ejection_timer_;
   AnswerTime answer_time_;
+  std::optional<uint64_t> abandoned_ms_;  // when a write ended that may still be in the socket
 };
 
 }  // namespace gatehouse::upstream

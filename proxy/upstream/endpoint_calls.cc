@@ -35,6 +35,9 @@ bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
   const CallKind kind = call.kind_;
   --(kind.stream ? streams_ : calls_);
   if (!kind.stream && all_calls_) all_calls_->fetch_sub(1, std::memory_order_relaxed);
+  if (call.changes_ && (result == nullptr || result->executed == rpc::Executed::kMaybe)) {
+    abandoned_ms_ = executor_.now_ms();
+  }
   if (result == nullptr) {
     metrics_.on_given_up();
     return false;

@@ -28,6 +28,10 @@ void Endpoint::on_unverified_connection() {
   probe_timer_.arm(0);
 }
 
+void Endpoint::on_suspension_ended() {
+  if (step_ != Step::kIdentified) report_lost();
+}
+
 bool Endpoint::identify(const StatusProbe::Answer& answer) {
   if (connection_.state() != rpc::ChannelState::kReady) return true;
   if (!answer.conclusive) {
@@ -131,7 +135,8 @@ void Endpoint::follow_list() {
           (!health_.trouble.empty() && probe_ended_ms_ < health_.unanswered_ms)) {
         probe_soon();
       }
-      if (!foreign_ && list.first_choice_ms() == 0 && connection_.has_unverified()) admit();
+      if (foreign_ || list.first_choice_ms() != 0) break;
+      if (connection_.has_unverified() || (!admitted_ && connection_.accepts_calls())) admit();
       break;
   }
   redial_if_reachable();
@@ -144,7 +149,7 @@ void Endpoint::admit() {
 
 void Endpoint::report_lost() {
   upstream_.change_list([this](EndpointList& list) {
-    if (!leaving_) list.on_lost(id_, identity_, executor_.now_ms());
+    if (!leaving_) list.on_lost(id_, identity_, executor_.now_ms(), connection_.has_suspended());
   });
   identity_.history.on_disconnected();
 }

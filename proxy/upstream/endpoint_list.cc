@@ -174,11 +174,12 @@ void EndpointList::on_report(const EndpointId& id, const Identity& identity, uin
   row->pending = false;
 }
 
-void EndpointList::on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms) {
+void EndpointList::on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms,
+                           bool suspended) {
   Row* const row = find_row(id);
   if (row == nullptr) return;
   row->pending = false;
-  std::erase(row->connected, identity.reporter);
+  if (!suspended) std::erase(row->connected, identity.reporter);
   if (!identity.history.current() || !row->has_cluster_of(identity)) return;
   row->reported.history.on_disconnected();
   row->lost_ms = std::max(row->lost_ms, now_ms);

@@ -111,7 +111,9 @@ class EndpointList {
   // Ignored if it contradicts an open connection that may be serving.
   void on_report(const EndpointId& id, const Identity& identity, uint64_t now_ms);
   // A connection was lost, or could not be made. Loops that are still connected report again.
-  void on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms);
+  // With `suspended`, the reporter still counts as connected.
+  void on_lost(const EndpointId& id, const Identity& identity, uint64_t now_ms,
+               bool suspended = false);
   void set_ejected(const EndpointId& id, bool ejected);
   // As Row::health_of(), but adds the member if it is new.
   Health* health_of(const EndpointId& id, const Identity& identity, uint64_t now_ms);

@@ -125,6 +125,7 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
   probe_ended_ms_ = executor_.now_ms();
   if (executed == rpc::Executed::kYes && !is_unavailable) {
     on_response();
+    if (abandoned_ms_ < probed_ms_) abandoned_ms_.reset();
   } else {
     drop_number();
   }
@@ -154,19 +155,19 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
 }
 
 void Endpoint::leave_if_silent() {
-  const Status why =
-      unavailable("connection to " + address() + ": the member has not answered for " +
-                  std::to_string(executor_.now_ms() - unanswered_ms_) + " ms or more");
-  auto keep = [this, outage_ms = uint64_t{0}](uint64_t silent_ms) mutable {
-    if (std::ranges::none_of(in_flight_, &Call::needs_connection)) return false;
+  const Status why = unavailable("connection to " + address() + ": the member has not answered");
+  auto keep = [this, outage_ms = uint64_t{0}](uint64_t silent_ms, bool acknowledged) mutable {
+    const bool needed = std::ranges::any_of(in_flight_, &Call::needs_connection);
+    if (!needed && (connected() || abandoned_ms_)) return false;
     // As long as new calls wait for a member, so do those that have been sent.
-    if (upstream_.holds_calls()) outage_ms = silent_ms;
-    return silent_ms <
-           std::max(kMaxSilenceMs, std::min(outage_ms + kMaxSilenceMs, options_.outage_wait_ms));
+    if (needed && upstream_.holds_calls()) outage_ms = silent_ms;
+    const uint64_t wait_ms = std::min(outage_ms + kMaxSilenceMs, options_.outage_wait_ms);
+    // A reset cannot recall what the host of a frozen member has received.
+    return acknowledged || silent_ms < std::max(kMaxSilenceMs, wait_ms);
   };
   const size_t streams = streams_;
   const size_t calls = calls_;
-  if (connection_.replace_silent(unanswered_ms_, why, keep) == 0) return;
+  if (connection_.suspend_silent(unanswered_ms_, why, keep) == 0) return;
   move_calls(why, [](const Call& call) { return !call.needs_connection(); });
   LOG_WARN_LIMITED(logger_, "moving requests and streams away from an unresponsive member",
                    {"endpoint", address()}, {"ip", id_.ip}, {"calls", calls}, {"streams", streams});

@@ -39,6 +39,7 @@ FIXED = {
     "read-after-event": Case("get-after-event", endpoints="leader", users="yes"),
     "late-unlock": Case("mutex", 24, 6, fault="leader-loss", stall_ms=2500),
     "late-rest-put": Case("rest-repeated-put", 12, 12, fault="leader-frozen", stall_ms=3000),
+    "long-freeze": Case("repeated-put", 12, fault="follower-frozen", stall_ms=19_000, endpoints="followers"),
     "abandoned-put": Case("impatient-put", 12, fault="leader-loss", stall_ms=5000),
     "slow-fsync": Case("repeated-put", 12, fault="leader-fsync", stall_ms=2000),
     "defragmenting-leader": Case("repeated-put", 12, fault="leader-defrag", stall_ms=4000, members=cluster.ETCD_37),

@@ -9,6 +9,8 @@ foreach(theme failover snapshot membership lease corruption many_keys mixed auth
     COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --member $<TARGET_FILE:gatehouse-member>)
   set_tests_properties(cluster/${theme} PROPERTIES TIMEOUT 240 LABELS cluster SKIP_RETURN_CODE 77)
 endforeach()
+# One case keeps all processors busy, and another counts connections, which a busy machine increases.
+set_tests_properties(cluster/lease PROPERTIES RUN_SERIAL ON)
 
 # By itself it goes on for as long as --seconds says. It begins first, beside the unit tests.
 add_test(NAME cluster/mixed_for_long

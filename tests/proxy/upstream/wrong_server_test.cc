@@ -5,6 +5,7 @@
 
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
+#include "proxy/upstream/endpoint.h"
 #include "tests/proxy/upstream/cluster.h"
 #include "tests/proxy/upstream/fake_names.h"
 
@@ -275,6 +276,21 @@ TEST_F(WrongServer, SwappedRememberedAddressesLeadToTheRightMembers) {
   route({"m2:1", "m1:1"});
   cluster.rig.sim.advance(100);
   EXPECT_EQ(written(), "m1") << "the leader";
+}
+
+TEST_F(WrongServer, ASilentConnectionKeepsItsClusterAndServesAgain) {
+  start_proxy({"m1:1"});
+  dns.owners["m1"] = kOther;
+  cluster.rig.network.partition("client", "m1:1");
+  cluster.rig.sim.advance(10'000);
+  EXPECT_GT(cluster.statuses[kOther], 0);
+  EXPECT_EQ(cluster.range_once(), StatusCode::kUnavailable);
+  cluster.rig.network.heal("client", "m1:1");
+  cluster.rig.sim.advance(500);
+  EXPECT_EQ(written(), "m1");
+  cluster.rig.network.partition("client", "m1:1");
+  cluster.rig.sim.advance(Endpoint::kMaxSilenceMs + 5000);
+  EXPECT_EQ(written(), "x1") << "no connection to the former cluster is left";
 }
 
 TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {

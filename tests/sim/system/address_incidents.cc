@@ -225,6 +225,11 @@ void preferred_wrong_backend(Deployment& deployment) {
   sockets.balance_address(address, {OtherCluster::kHost});
   for (const ProxyHost& proxy : world.proxies) sockets.reset_any_connection(proxy.host(), address);
   deployment.wait(15'000);
+  // The other connections fall silent. The clients' writes outlast this, and so keep them open.
+  world.kernel.freeze(address, true);
+  deployment.wait(2800);
+  world.kernel.freeze(address, false);
+  deployment.wait(5000);
   other.observe_and_finish();
 }
 
