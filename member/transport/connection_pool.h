@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "common/env/executor.h"
+#include "common/httpio/exchange.h"
 #include "common/net/dialer.h"
-#include "member/transport/exchange.h"
 
 namespace gatehouse::transport {
 
@@ -32,21 +32,23 @@ class ConnectionPool {
   bool has_idle(const std::string& url);
   // An exchange for `user` that is not busy: the most recently used one that is connected to `url`,
   // or else a new one. `timeout_ms` limits dialing and silence.
-  std::unique_ptr<Exchange> take(const std::string& url, uint64_t timeout_ms, Exchange::User& user);
+  std::unique_ptr<httpio::Exchange> take(const std::string& url, uint64_t timeout_ms,
+                                         httpio::Exchange::User& user);
   // Takes back an exchange in any state, also from inside its callbacks. A request in progress is
   // canceled. Null is ignored.
-  void put_back(const std::string& url, std::unique_ptr<Exchange> exchange);
+  void put_back(const std::string& url, std::unique_ptr<httpio::Exchange> exchange);
   // Closes the present connections to `url`: idle ones now, the others when they are put back.
   void retire(const std::string& url);
 
  private:
-  void discard(std::unique_ptr<Exchange> exchange);
+  void discard(std::unique_ptr<httpio::Exchange> exchange);
   void discard_closed();
 
   env::Executor& executor_;
   net::Dialer& dialer_;
-  std::map<std::string, std::vector<std::unique_ptr<Exchange>>> idle_;  // most recently used last
-  std::map<std::string, std::set<const Exchange*>> taken_;              // and not retired
+  std::map<std::string, std::vector<std::unique_ptr<httpio::Exchange>>>
+      idle_;                                                        // most recently used last
+  std::map<std::string, std::set<const httpio::Exchange*>> taken_;  // and not retired
   env::Timer sweep_{executor_, [this] { discard_closed(); }};
 };
 

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "member/transport/exchange.h"
+#include "common/httpio/exchange.h"
 #include "member/transport/identity.h"
 
 namespace gatehouse::transport {
 namespace {
 
-class Asking final : public Fetch, private Exchange::User {
+class Asking final : public Fetch, private httpio::Exchange::User {
  public:
   Asking(env::Executor& executor, ConnectionPool& pool, std::vector<std::string> urls,
          Question question, const FetchOptions& options, UniqueFunction<void(Result<Fetched>)> done)
@@ -131,7 +131,7 @@ class Asking final : public Fetch, private Exchange::User {
   const Question question_;
   const FetchOptions options_;
   UniqueFunction<void(Result<Fetched>)> done_;
-  std::unique_ptr<Exchange> exchange_;  // while a request is in flight
+  std::unique_ptr<httpio::Exchange> exchange_;  // while a request is in flight
   bool reused_ = false;
   bool recipient_confirmed_ = false;
   bool repeated_ = false;

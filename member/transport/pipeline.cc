@@ -29,14 +29,14 @@ Status judge_answer(Link& link, int status, std::string_view body) {
   return refused;
 }
 
-class Pipeline::Post final : private Exchange::User {
+class Pipeline::Post final : private httpio::Exchange::User {
  public:
   explicit Post(Pipeline& pipeline)
       : pipeline_(pipeline),
         exchange_(pipeline.link_.shared().executor, pipeline.link_.shared().dialer,
                   {.dial_ms = pipeline.link_.shared().options.dial_timeout_ms,
                    .quiet_ms = pipeline.link_.shared().options.io_timeout_ms,
-                   .idle_ms = Exchange::kMaxIdleMs},
+                   .idle_ms = httpio::Exchange::kMaxIdleMs},
                   *this) {}
 
   bool busy() const { return exchange_.busy(); }
@@ -77,7 +77,7 @@ class Pipeline::Post final : private Exchange::User {
   }
 
   Pipeline& pipeline_;
-  Exchange exchange_;
+  httpio::Exchange exchange_;
   std::string url_;
   std::string answer_;
   int status_ = 0;

@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
+#include "common/httpio/exchange.h"
 #include "member/raft/types.h"
-#include "member/transport/exchange.h"
 #include "member/transport/link.h"
 
 namespace gatehouse::transport {

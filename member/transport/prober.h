@@ -8,12 +8,12 @@
 #include <string_view>
 
 #include "common/env/executor.h"
-#include "member/transport/exchange.h"
+#include "common/httpio/exchange.h"
 #include "member/transport/link.h"
 
 namespace gatehouse::transport {
 
-class Prober final : private Exchange::User {
+class Prober final : private httpio::Exchange::User {
  public:
   // Apart by more than this is worth a line in the log, as in etcd.
   static constexpr std::chrono::seconds kMaxClockDrift{1};
@@ -30,7 +30,7 @@ class Prober final : private Exchange::User {
   void probe();
 
   Link& link_;
-  Exchange exchange_;
+  httpio::Exchange exchange_;
   env::Timer timer_;
   std::string url_;
   uint64_t asked_us_ = 0;

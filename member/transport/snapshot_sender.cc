@@ -64,7 +64,7 @@ void SnapshotSender::prepared(Result<OutgoingSnapshot> snapshot) {
   http::RequestHead head = link_.request("POST", "/raft/snapshot");
   head.headers.add("content-type", "application/octet-stream");
   url_ = link_.url();
-  exchange_.start(url_, std::move(head), {}, Exchange::Body::kStreamed);
+  exchange_.start(url_, std::move(head), {}, httpio::Exchange::Body::kStreamed);
 }
 
 void SnapshotSender::on_opened() {

@@ -10,14 +10,14 @@
 #include <string_view>
 
 #include "common/env/lifetime.h"
+#include "common/httpio/exchange.h"
 #include "member/raft/types.h"
-#include "member/transport/exchange.h"
 #include "member/transport/link.h"
 #include "member/transport/snapshot.h"
 
 namespace gatehouse::transport {
 
-class SnapshotSender final : private Exchange::User {
+class SnapshotSender final : private httpio::Exchange::User {
  public:
   explicit SnapshotSender(Link& link);
   ~SnapshotSender();
@@ -30,7 +30,7 @@ class SnapshotSender final : private Exchange::User {
  private:
   enum class State : uint8_t { kIdle, kPreparing, kSending, kAwaiting };
 
-  // Exchange::User
+  // httpio::Exchange::User
   void on_opened() override;
   void on_head(int status, const http::Headers& headers) override;
   void on_body(std::string_view bytes) override;
@@ -45,7 +45,7 @@ class SnapshotSender final : private Exchange::User {
   void reset();
 
   Link& link_;
-  Exchange exchange_;
+  httpio::Exchange exchange_;
   State state_ = State::kIdle;
   env::Lifetime transfer_;  // canceled at the end of each transfer
   OutgoingSnapshot snapshot_;

@@ -11,14 +11,14 @@
 #include <variant>
 
 #include "common/env/executor.h"
-#include "member/transport/exchange.h"
+#include "common/httpio/exchange.h"
 #include "member/transport/framing.h"
 #include "member/transport/link.h"
 #include "member/transport/stream_kind.h"
 
 namespace gatehouse::transport {
 
-class StreamReader final : private Exchange::User, private MessageSink {
+class StreamReader final : private httpio::Exchange::User, private MessageSink {
  public:
   StreamReader(Link& link, StreamKind kind);
 
@@ -29,7 +29,7 @@ class StreamReader final : private Exchange::User, private MessageSink {
  private:
   enum class State : uint8_t { kWaiting, kOpening, kRefused, kReading, kStopped };
 
-  // Exchange::User
+  // httpio::Exchange::User
   void on_head(int status, const http::Headers& headers) override;
   void on_body(std::string_view bytes) override;
   void on_done() override;
@@ -45,7 +45,7 @@ class StreamReader final : private Exchange::User, private MessageSink {
   Link& link_;
   const StreamKind kind_;
   State state_ = State::kWaiting;
-  Exchange exchange_;
+  httpio::Exchange exchange_;
   env::Timer redial_;
   std::variant<MessageDecoder, AppendDecoder> decoder_;
   std::string url_;           // of the attempt under way

@@ -1,4 +1,4 @@
-#include "member/transport/exchange.h"
+#include "common/httpio/exchange.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,7 +6,7 @@
 #include "common/base/check.h"
 #include "common/net/address.h"
 
-namespace gatehouse::transport {
+namespace gatehouse::httpio {
 namespace {
 
 // How often to look whether bytes move: part of the limit, so that it is kept within a fifth.
@@ -50,13 +50,13 @@ void Exchange::start(const std::string& url, http::RequestHead head, std::string
     return;
   }
   release();
-  httpio::ClientConnectionOptions options;
-  options.protocol = httpio::ClientConnectionOptions::Protocol::kHttp1;
+  ClientConnectionOptions options;
+  options.protocol = ClientConnectionOptions::Protocol::kHttp1;
   options.connect_timeout_ms = limits_.dial_ms;
   options.max_unsent_bytes = kMaxUnsentBytes;
-  httpio::ClientConnection::Listener& listener = *this;
-  connection_ = std::make_unique<httpio::ClientConnection>(executor_, dialer_, url,
-                                                           std::move(options), listener);
+  ClientConnection::Listener& listener = *this;
+  connection_ =
+      std::make_unique<ClientConnection>(executor_, dialer_, url, std::move(options), listener);
 }
 
 void Exchange::stop() {
@@ -121,12 +121,11 @@ void Exchange::on_timer() {
   timer_.arm(std::max<uint64_t>(quiet_ms_ / kLooksPerLimit, 1));
 }
 
-void Exchange::on_connection_state(httpio::ClientConnection& connection,
-                                   httpio::ClientConnection::State state) {
+void Exchange::on_connection_state(ClientConnection& connection, ClientConnection::State state) {
   if (&connection != connection_.get()) return;  // one that was given up
-  if (state == httpio::ClientConnection::State::kReady && busy_ && stream_ == nullptr) {
+  if (state == ClientConnection::State::kReady && busy_ && stream_ == nullptr) {
     open();
-  } else if (state == httpio::ClientConnection::State::kClosed) {
+  } else if (state == ClientConnection::State::kClosed) {
     if (busy_) {
       fail(connection.why_closed().ok() ? unavailable("connection closed")
                                         : Status(connection.why_closed()));
@@ -173,4 +172,4 @@ void Exchange::fail(const Status& why) {
   user_->on_failed(reason);
 }
 
-}  // namespace gatehouse::transport
+}  // namespace gatehouse::httpio

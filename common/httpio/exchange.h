@@ -16,10 +16,9 @@
 #include "common/httpio/client_connection.h"
 #include "common/net/dialer.h"
 
-namespace gatehouse::transport {
+namespace gatehouse::httpio {
 
-class Exchange final : private httpio::ClientConnection::Listener,
-                       private http::ClientStreamHandler {
+class Exchange final : private ClientConnection::Listener, private http::ClientStreamHandler {
  public:
   class User {
    public:
@@ -73,10 +72,9 @@ class Exchange final : private httpio::ClientConnection::Listener,
   void set_quiet_limit(uint64_t ms);
 
  private:
-  // httpio::ClientConnection::Listener
-  void on_connection_state(httpio::ClientConnection& connection,
-                           httpio::ClientConnection::State state) override;
-  void on_can_open(httpio::ClientConnection&) override {}
+  // ClientConnection::Listener
+  void on_connection_state(ClientConnection& connection, ClientConnection::State state) override;
+  void on_can_open(ClientConnection&) override {}
   // http::ClientStreamHandler
   void on_head(int status, const http::Headers& headers) override;
   void on_body(std::string_view bytes) override;
@@ -94,7 +92,7 @@ class Exchange final : private httpio::ClientConnection::Listener,
   net::Dialer& dialer_;
   Limits limits_;
   User* user_;  // called only during a request
-  std::unique_ptr<httpio::ClientConnection> connection_;
+  std::unique_ptr<ClientConnection> connection_;
   http::ClientStream* stream_ = nullptr;
   http::RequestHead head_;
   std::string body_;
@@ -106,4 +104,4 @@ class Exchange final : private httpio::ClientConnection::Listener,
   env::Timer timer_;           // busy: looks whether bytes move; else: closes what is idle
 };
 
-}  // namespace gatehouse::transport
+}  // namespace gatehouse::httpio
