@@ -35,10 +35,10 @@ void Exchange::start(const std::string& url, http::RequestHead head, std::string
   CHECK_MSG(!busy_, "one request at a time");
   busy_ = true;
   head_ = std::move(head);
-  const Result<net::Address> address = net::parse_address(url);
-  if (address.ok()) {
-    head_.authority =
-        address->kind == net::Address::Kind::kTcp ? address->to_string() : "localhost";
+  if (head_.authority.empty()) {
+    const Result<net::Address> address = net::parse_address(url);
+    const bool tcp = address.ok() && address->kind == net::Address::Kind::kTcp;
+    head_.authority = tcp ? address->to_string() : "localhost";
   }
   body_ = std::move(body);
   kind_ = kind;
@@ -76,13 +76,12 @@ void Exchange::open() {
   CHECK(stream_ != nullptr);
   moved();
   set_quiet_limit(quiet_ms_);
-  if (kind_ == Body::kStreamed) {
-    user_->on_opened();
-  } else if (!no_body) {
+  if (kind_ == Body::kWhole && !no_body) {
     stream_->send_body(body_);
     stream_->send_end();
     std::string().swap(body_);
   }
+  user_->on_opened();
 }
 
 void Exchange::send_body(std::string_view bytes) {
@@ -151,11 +150,11 @@ void Exchange::on_writable() { user_->on_writable(); }
 void Exchange::on_end(const http::Headers&) {
   stream_ = nullptr;
   busy_ = false;
-  if (limits_.idle_ms > 0) {
-    timer_.arm(limits_.idle_ms);
-  } else {
-    timer_.cancel();
+  timer_.cancel();
+  if (limits_.idle_ms == 0) {
     release();
+  } else if (limits_.idle_ms != kKeepOpen) {
+    timer_.arm(limits_.idle_ms);
   }
   user_->on_done();
 }

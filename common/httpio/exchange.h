@@ -1,8 +1,7 @@
-// Exchange: one HTTP/1.1 request after another to addresses of one peer, each with its end told
-// exactly once, and given up when nothing moves.
+// Exchange: sends HTTP/1.1 requests one after another, reports the end of each exactly once, and
+// gives up when nothing moves. It can keep its connection between requests to the same address.
 //
-// Keeps its connection between requests to the same address for less time than the peer does, so
-// that a request does not meet a connection that is being closed.
+// Thread: its executor's.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +21,7 @@ class Exchange final : private ClientConnection::Listener, private http::ClientS
  public:
   class User {
    public:
-    // kStreamed: the head is on its way, send_body() may be called.
+    // The head is on its way. With kStreamed, send_body() may now be called.
     virtual void on_opened() {}
     virtual void on_head(int status, const http::Headers& headers) = 0;
     virtual void on_body(std::string_view bytes) = 0;
@@ -44,8 +43,8 @@ class Exchange final : private ClientConnection::Listener, private http::ClientS
     uint64_t idle_ms = 0;
   };
 
-  // Peers close a connection that has been idle for five seconds.
-  static constexpr uint64_t kMaxIdleMs = 4'000;
+  // As `idle_ms`: the connection stays open until the server closes it.
+  static constexpr uint64_t kKeepOpen = UINT64_MAX;
 
   enum class Body : uint8_t { kWhole, kStreamed };
 
@@ -58,7 +57,7 @@ class Exchange final : private ClientConnection::Listener, private http::ClientS
   bool reusable() const { return !busy_ && connection_ != nullptr && connection_->can_open(); }
   // Applies to the following requests. Not while busy().
   void reassign(Limits limits, User& user);
-  // Not while busy(). `url` as in net::parse_address; its host becomes the authority.
+  // Not while busy(). `url` as in net::parse_address; its host is the default authority.
   void start(const std::string& url, http::RequestHead head, std::string body = {},
              Body kind = Body::kWhole);
   // Gives the request up, without a callback, and closes the connection.
@@ -68,6 +67,8 @@ class Exchange final : private ClientConnection::Listener, private http::ClientS
   void send_body(std::string_view bytes);
   void send_end();
   size_t unsent() const { return stream_ == nullptr ? 0 : stream_->unsent(); }
+  // See ClientConnection::uploading(). Only while busy().
+  bool uploading() { return connection_->uploading(); }
   // From here on for this request; 0: none.
   void set_quiet_limit(uint64_t ms);
 

@@ -2,107 +2,63 @@
 
 #include <utility>
 
-#include "common/http/exchange.h"
-#include "common/httpio/client_connection.h"
-#include "common/net/address.h"
+#include "common/base/check.h"
+#include "common/httpio/exchange.h"
 
 namespace gatehouse::httpio {
 
-namespace {
-ClientConnectionOptions http1_options() {
-  ClientConnectionOptions options;
-  options.protocol = ClientConnectionOptions::Protocol::kHttp1;
-  return options;
-}
-
-// What goes into Host: an endpoint may be a URL, and a Unix socket has no host at all.
-std::string authority_of(const std::string& address) {
-  const Result<net::Address> parsed = net::parse_address(address);
-  const bool tcp = parsed.ok() && parsed->kind == net::Address::Kind::kTcp;
-  return tcp ? parsed->to_string() : "localhost";
-}
-}  // namespace
-
-// Listens to its connection, so it lives exactly as long: to the end of the turn in which nobody
-// wants it any more.
-class OneRequest::Exchange final : public ClientConnection::Listener,
-                                   public http::ClientStreamHandler {
+// Collects the response and keeps the deadline. It is a separate object because `done` may destroy
+// the OneRequest, while an Exchange must outlive its callbacks.
+class OneRequest::Collector final : public Exchange::User {
  public:
-  Exchange(env::Executor& executor, net::Dialer& dialer, const std::string& address,
-           Content content, uint64_t timeout_ms, Done done)
-      : content_(std::move(content)),
-        done_(std::move(done)),
+  Collector(env::Executor& executor, net::Dialer& dialer, std::string address)
+      : address_(std::move(address)),
         deadline_(executor, [this] { fail("no answer in time"); }),
         progress_timer_(executor, [this] { check_progress(); }),
-        connection_(executor, dialer, address, http1_options(), *this) {
-    start_timers(timeout_ms);
+        exchange_(executor, dialer, kLimits, *this) {}
+
+  void start(Content content, uint64_t timeout_ms, Done done) {
+    done_ = std::move(done);
+    response_ = {};
+    progress_ = {};
+    opened_ = false;
+    timeout_ms_ = timeout_ms;
+    deadline_.arm(timeout_ms);
+    if (content.timeout_on_silence) progress_timer_.arm(kProgressCheckMs);
+    http::RequestHead head;
+    head.method = std::move(content.method);
+    head.path = std::move(content.path);
+    head.authority = content.headers.get("host").value_or("");
+    head.headers = std::move(content.headers);
+    if (!content.body.empty()) {
+      head.headers.add("content-length", std::to_string(content.body.size()));
+    }
+    exchange_.start(address_, std::move(head), std::move(content.body));
   }
 
-  void give_up() {
+  void stop() {
     done_ = nullptr;
     deadline_.cancel();
     progress_timer_.cancel();
-    if (stream_ != nullptr) std::exchange(stream_, nullptr)->cancel();
+    exchange_.stop();
   }
 
-  bool reusable() const { return !done_ && connection_.can_open(); }
-
-  void reuse(Content content, uint64_t timeout_ms, Done done) {
-    CHECK(reusable());
-    content_ = std::move(content);
-    done_ = std::move(done);
-    response_ = {};
-    start_timers(timeout_ms);
-    send();
-  }
+  bool reusable() const { return exchange_.reusable(); }
 
  private:
+  static constexpr Exchange::Limits kLimits{
+      .dial_ms = 20'000, .quiet_ms = 0, .idle_ms = Exchange::kKeepOpen};
   static constexpr uint64_t kProgressCheckMs = 250;
-
-  void start_timers(uint64_t timeout_ms) {
-    timeout_ms_ = timeout_ms;
-    deadline_.arm(timeout_ms);
-    progress_ = {};
-    if (content_.timeout_on_silence) progress_timer_.arm(kProgressCheckMs);
-  }
 
   // Polled, because no callback reports that the peer has acknowledged output.
   void check_progress() {
     progress_timer_.arm(kProgressCheckMs);
-    if (stream_ == nullptr) return;
-    const std::pair now(stream_->unsent(), response_.body.size());
-    if (std::exchange(progress_, now) != now || connection_.uploading()) deadline_.arm(timeout_ms_);
+    if (!opened_) return;
+    const std::pair now(exchange_.unsent(), response_.body.size());
+    if (std::exchange(progress_, now) != now || exchange_.uploading()) deadline_.arm(timeout_ms_);
   }
 
-  void send() {
-    const Content content = std::move(content_);
-    http::RequestHead head;
-    head.method = content.method;
-    head.path = content.path;
-    head.scheme = connection_.peer().tls ? "https" : "http";
-    head.authority = authority_of(connection_.address());
-    if (const auto host = content.headers.get("host")) head.authority = *host;
-    head.headers = content.headers;
-    if (!content.body.empty()) {
-      head.headers.add("content-length", std::to_string(content.body.size()));
-    }
-    stream_ = connection_.open(head, /*end=*/content.body.empty(), *this);
-    if (stream_ == nullptr || content.body.empty()) return;
-    stream_->send_body(content.body);
-    stream_->send_end();
-  }
-
-  void on_connection_state(ClientConnection& connection, ClientConnection::State state) override {
-    if (!done_) return;
-    if (state == ClientConnection::State::kReady) {
-      send();
-    } else if (state == ClientConnection::State::kClosed) {
-      if (connection.why_closed().ok()) return fail("connection closed");
-      finish(connection.why_closed());
-    }
-  }
-  void on_can_open(ClientConnection&) override {}
-
+  void on_opened() override { opened_ = true; }
   void on_head(int status, const http::Headers& headers) override {
     response_.status = status;
     response_.content_type = headers.get("content-type").value_or("");
@@ -113,54 +69,49 @@ class OneRequest::Exchange final : public ClientConnection::Listener,
       return fail("answer larger than " + std::to_string(kMaxBodyBytes) + " bytes");
     }
     response_.body.append(bytes);
-    stream_->consumed(bytes.size());
   }
-  void on_end(const http::Headers&) override {
-    stream_ = nullptr;
-    finish(std::move(response_));
-  }
-  void on_abort(const http::Abort& abort) override {
-    stream_ = nullptr;
-    fail(abort.status.message());
-  }
+  void on_done() override { finish(std::move(response_)); }
+  // The errors of connecting already name the address.
+  void on_failed(const Status& why) override { opened_ ? fail(why.message()) : finish(why); }
 
-  void fail(std::string_view why) {
-    finish(unavailable(connection_.address() + ": " + std::string(why)));
+  void fail(const std::string& why) {
+    exchange_.stop();
+    finish(unavailable(address_ + ": " + why));
   }
 
   void finish(Result<Response> result) {
-    if (!done_) return;
-    Done done = std::move(done_);
-    give_up();
-    done(std::move(result));
+    deadline_.cancel();
+    progress_timer_.cancel();
+    std::exchange(done_, nullptr)(std::move(result));
   }
 
-  Content content_;  // until it is sent
+  const std::string address_;
   Done done_;
   Response response_;
+  bool opened_ = false;
   uint64_t timeout_ms_ = 0;
   std::pair<size_t, size_t> progress_;  // bytes unsent and received at the last check
   env::Timer deadline_;
   env::Timer progress_timer_;
-  http::ClientStream* stream_ = nullptr;
-  ClientConnection connection_;
+  Exchange exchange_;
 };
 
 OneRequest::OneRequest(env::Executor& executor, net::Dialer& dialer, const std::string& address,
                        Content content, uint64_t timeout_ms, Done done)
-    : executor_(executor),
-      exchange_(std::make_unique<Exchange>(executor, dialer, address, std::move(content), timeout_ms,
-                                           std::move(done))) {}
-
-OneRequest::~OneRequest() {
-  exchange_->give_up();
-  executor_.destroy_later(std::move(exchange_));
+    : executor_(executor), collector_(std::make_unique<Collector>(executor, dialer, address)) {
+  collector_->start(std::move(content), timeout_ms, std::move(done));
 }
 
-bool OneRequest::reusable() const { return exchange_->reusable(); }
+OneRequest::~OneRequest() {
+  collector_->stop();
+  executor_.destroy_later(std::move(collector_));
+}
+
+bool OneRequest::reusable() const { return collector_->reusable(); }
 
 void OneRequest::reuse(Content content, uint64_t timeout_ms, Done done) {
-  exchange_->reuse(std::move(content), timeout_ms, std::move(done));
+  CHECK(reusable());
+  collector_->start(std::move(content), timeout_ms, std::move(done));
 }
 
 }  // namespace gatehouse::httpio

@@ -55,9 +55,9 @@ class OneRequest {
   void reuse(Content content, uint64_t timeout_ms, Done done);
 
  private:
-  class Exchange;
+  class Collector;
   env::Executor& executor_;
-  std::unique_ptr<Exchange> exchange_;
+  std::unique_ptr<Collector> collector_;
 };
 
 }  // namespace gatehouse::httpio

@@ -24,7 +24,7 @@ bool ConnectionPool::has_idle(const std::string& url) {
 std::unique_ptr<httpio::Exchange> ConnectionPool::take(const std::string& url, uint64_t timeout_ms,
                                                        httpio::Exchange::User& user) {
   const httpio::Exchange::Limits limits{
-      .dial_ms = timeout_ms, .quiet_ms = timeout_ms, .idle_ms = httpio::Exchange::kMaxIdleMs};
+      .dial_ms = timeout_ms, .quiet_ms = timeout_ms, .idle_ms = kMaxIdleMs};
   std::unique_ptr<httpio::Exchange> exchange;
   if (has_idle(url)) {
     std::vector<std::unique_ptr<httpio::Exchange>>& exchanges = idle_.at(url);
@@ -45,7 +45,7 @@ void ConnectionPool::put_back(const std::string& url, std::unique_ptr<httpio::Ex
   if (taken.empty()) taken_.erase(url);
   if (retired || !exchange->reusable()) return discard(std::move(exchange));
   idle_[url].push_back(std::move(exchange));
-  if (!sweep_.armed()) sweep_.arm(httpio::Exchange::kMaxIdleMs);
+  if (!sweep_.armed()) sweep_.arm(kMaxIdleMs);
 }
 
 void ConnectionPool::retire(const std::string& url) {
@@ -68,7 +68,7 @@ void ConnectionPool::discard_closed() {
     std::erase(exchanges, nullptr);
   }
   std::erase_if(idle_, [](const auto& pair) { return pair.second.empty(); });
-  if (!idle_.empty()) sweep_.arm(httpio::Exchange::kMaxIdleMs);
+  if (!idle_.empty()) sweep_.arm(kMaxIdleMs);
 }
 
 }  // namespace gatehouse::transport

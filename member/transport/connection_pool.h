@@ -19,6 +19,9 @@
 
 namespace gatehouse::transport {
 
+// Peers close a connection that has been idle for five seconds, and a request must not meet that.
+inline constexpr uint64_t kMaxIdleMs = 4'000;
+
 class ConnectionPool {
  public:
   // Both arguments outlive it.

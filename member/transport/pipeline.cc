@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "member/transport/connection_pool.h"
 #include "member/transport/message_codec.h"
 #include "member/transport/removal.h"
 #include "member/transport/shared.h"
@@ -36,7 +37,7 @@ class Pipeline::Post final : private httpio::Exchange::User {
         exchange_(pipeline.link_.shared().executor, pipeline.link_.shared().dialer,
                   {.dial_ms = pipeline.link_.shared().options.dial_timeout_ms,
                    .quiet_ms = pipeline.link_.shared().options.io_timeout_ms,
-                   .idle_ms = httpio::Exchange::kMaxIdleMs},
+                   .idle_ms = kMaxIdleMs},
                   *this) {}
 
   bool busy() const { return exchange_.busy(); }

@@ -66,9 +66,7 @@ TEST_F(FetchTest, RequestsShareAConnectionUntilItHasBeenIdle) {
   for (int i = 0; i < 20; ++i) EXPECT_TRUE(ask({url_of(1)}, "/version", {}, 1'000)->ok());
   EXPECT_EQ(counted.dials, 1);
   // The URL with a connection comes first.
-  EXPECT_TRUE(
-      ask({"http://nobody:1", url_of(1)}, "/members", {}, httpio::Exchange::kMaxIdleMs + 500)
-          ->ok());
+  EXPECT_TRUE(ask({"http://nobody:1", url_of(1)}, "/members", {}, kMaxIdleMs + 500)->ok());
   EXPECT_EQ(counted.dials, 1);
   EXPECT_FALSE(pool.has_idle(url_of(1)));
   EXPECT_TRUE(ask({url_of(1)}, "/version")->ok());
