@@ -3,24 +3,16 @@
 #include <atomic>
 #include <thread>
 
-#include "common/base/ascii.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/rpc.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "etcd/errors.h"
 #include "etcd/key_range.h"
+#include "etcd/watch_progress.h"
 
 namespace gatehouse::ctl {
 namespace {
-
-// Older releases report progress before the events that it covers, or never.
-bool reports_watch_progress(std::string_view version) {
-  const auto patch = [&] { return ascii::parse_integer<int>(version.substr(4)).value_or(0); };
-  if (version.starts_with("3.4.")) return patch() >= 31;
-  if (version.starts_with("3.5.")) return patch() >= 13;
-  return true;
-}
 
 // A watch that requests progress while its reader waits. etcd ignores such requests until the watch
 // has caught up, so they are repeated.
@@ -94,7 +86,7 @@ Status watch_past_changes(Client& client, const etcdserverpb::RangeRequest& rang
   const auto server = read_server_status(client);
   GATEHOUSE_RETURN_IF_ERROR(server.status());
   const bool gatehouse = etcd::history_of_status(server->SerializeAsString()).has_value();
-  const bool progress = gatehouse || reports_watch_progress(server->version());
+  const bool progress = gatehouse || etcd::has_reliable_progress(server->version());
   constexpr int64_t kLongHistoryRevisions = 10'000;
   // A watch has no end, so etcd also reads the revisions after the span.
   const int64_t revisions = std::max(span.last, server->header().revision()) - span.first + 1;

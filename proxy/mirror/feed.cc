@@ -101,7 +101,7 @@ void Feed::ask_version() {
         if (result.status.ok()) on_status(response);
         // Only releases before 3.7 with reliable progress reserve Status for root.
         if (etcd::errors::kPermissionDenied.matches(result.status) && mirror_.version() == 0) {
-          mirror_.set_version(version_number("3.6.0"));
+          mirror_.set_version(etcd::version_number("3.6.0"));
         }
         if (mirror_.by_use() && (guarded_ || cleared_revision_ != 0)) open_or_deny();
       });
@@ -113,7 +113,7 @@ void Feed::on_status(std::string_view response) {
   while (fields.next()) {
     if (fields.number() == etcd::fields::StatusResponse::kLeader) has_leader = fields.boolean();
     if (fields.number() != etcd::fields::StatusResponse::kVersion) continue;
-    mirror_.set_version(version_number(fields.bytes()));
+    mirror_.set_version(etcd::version_number(fields.bytes()));
   }
   judge_progress();
   const etcd::History history = etcd::history_of_status(response).value_or(etcd::History());
@@ -558,7 +558,7 @@ void Feed::publish(const FeedResponse& response) {
 bool Feed::judge_progress() {
   if (!mirror_.condition().watched()) return false;
   if (const std::optional<upstream::MemberStatus> status = upstream_.status_of(watch_member_)) {
-    mirror_.set_version(version_number(status->version));
+    mirror_.set_version(etcd::version_number(status->version));
   }
   return mirror_.progress_trusted();
 }

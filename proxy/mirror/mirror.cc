@@ -1,25 +1,12 @@
 #include "proxy/mirror/mirror.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "common/base/check.h"
 #include "common/base/prefix.h"
 #include "common/base/raise.h"
 
 namespace gatehouse::mirror {
-
-int64_t version_number(std::string_view version) {
-  int64_t parts[3] = {0, 0, 0};
-  const char* at = version.data();
-  const char* const end = at + version.size();
-  for (int64_t& part : parts) {
-    const auto [next, error] = std::from_chars(at, end, part);
-    if (error != std::errc() || part < 0 || part > 999) return 0;
-    at = next != end && *next == '.' ? next + 1 : end;
-  }
-  return parts[0] * 1'000'000 + parts[1] * 1'000 + parts[2];
-}
 
 std::string_view origin_name(Origin origin) {
   switch (origin) {

@@ -19,6 +19,7 @@
 #include "common/base/mutex.h"
 #include "common/base/raise.h"
 #include "etcd/response_header.h"
+#include "etcd/watch_progress.h"
 #include "proxy/mirror/caller.h"
 #include "proxy/mirror/condition.h"
 #include "proxy/mirror/demand.h"
@@ -28,9 +29,6 @@
 #include "proxy/mirror/wake.h"
 
 namespace gatehouse::mirror {
-
-// 3'004'023 for "3.4.23"; 0 for what is no version.
-int64_t version_number(std::string_view version);
 
 // Why there is a mirror: the configuration names it, or the range was read or watched much.
 enum class Origin : uint8_t { kConfigured, kReads, kWatchers };
@@ -122,10 +120,7 @@ class Mirror {
   bool keys_only_with_lease() const { return version() != 0 && version() < 3'007'000; }
   // Members before 3.7 have no RangeStream.
   bool members_stream() const { return !keys_only_with_lease(); }
-  // Members before 3.4.31 and 3.5.13 answer a progress request before the events that it covers.
-  bool progress_trusted() const {
-    return version() >= 3'005'013 || (version() >= 3'004'031 && version() < 3'005'000);
-  }
+  bool progress_trusted() const { return etcd::has_reliable_progress(version()); }
   // The range has a way to get to a revision that has no event in it.
   bool can_reach() const { return whole() || progress_trusted(); }
   // Periodic progress that the members have told: watchers who want it are told then, too.

@@ -53,17 +53,17 @@ TEST(Mirror, AWriteIsAwaitedWhileTheMembersCanTellOfIt) {
   constexpr uint64_t kNow = 10'000;
   constexpr uint64_t kLater = kNow + Mirror::kTellMs;
   Mirror mirror({.prefix = "/m/"});
-  mirror.set_version(version_number("3.7.1"));
+  mirror.set_version(etcd::version_number("3.7.1"));
   EXPECT_EQ(mirror.written(kNow), 0);
   mirror.note_write(7, kNow);
   mirror.note_write(5, kNow);  // answered later
   EXPECT_EQ(mirror.written(kLater), 7);
 
-  mirror.set_version(version_number("3.4.23"));  // tells of events only
+  mirror.set_version(etcd::version_number("3.4.23"));  // tells of events only
   EXPECT_EQ(mirror.written(kLater - 1), 7);
   EXPECT_EQ(mirror.written(kLater), 0) << "it was none to the range";
 
-  mirror.set_version(version_number("3.7.1"));
+  mirror.set_version(etcd::version_number("3.7.1"));
   EXPECT_TRUE(mirror.awaits_change(kLater - 1));
   EXPECT_FALSE(mirror.awaits_change(kLater)) << "reads go on while no member answers";
 
