@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "member/autopilot/founder_refusal.h"
 #include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
 
@@ -196,6 +197,13 @@ void drop_strangers(JoinState& state) {
 
 JoinStep next_step(const JoinState& state) {
   JoinStep step = choose_step(state);
+  if (state.only_founds && step.kind != Step::kFound && !state.peers.empty()) {
+    return {Step::kWait, explain_refused_founding(state)};
+  }
+  // `member remove` is the first step of a replacement, and must not start an empty cluster.
+  if (state.only_founds && step.kind == Step::kFound && state.was_listed) {
+    return {Step::kWait, state.last_reason};
+  }
   if (step.source != nullptr && !may_replace_data(state, *step.source)) step.kind = Step::kKeepData;
   return step;
 }

@@ -47,6 +47,8 @@ struct JoinState {
   uint64_t replaces = 0;  // it has already asked to replace this ID
   bool listened = false;  // long enough for running members to have dialed it
   std::vector<PeerView> peers;
+  bool was_listed = false;                              // by a peer, in an earlier round
+  std::string last_reason = "looking for the cluster";  // for waiting
 
   // What the flags say.
   std::string name;

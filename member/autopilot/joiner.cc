@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "member/autopilot/founder_refusal.h"
 #include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
 #include "member/membership/history_file.h"
@@ -215,7 +214,7 @@ Status Joiner::listen() {
 
 uint64_t Joiner::listening_ms() const {
   const auto is_local = [](const member::Url& url) { return url.is_unix() || url.is_loopback(); };
-  if (deps_.sole_founder == nullptr ||
+  if (!state_.only_founds ||
       !std::ranges::all_of(deps_.options.initial_advertise_peer_urls, is_local)) {
     return dial_timeout_ms(deps_.options) + kJoinPollMs;
   }
@@ -257,7 +256,7 @@ autopilotpb::Response Joiner::response() const {
 void Joiner::poll() {
   if (!began_ms_) {
     began_ms_ = loop_.now_ms();
-    if (deps_.sole_founder == nullptr) next_log_ms_ = *began_ms_ + kFirstLogMs;
+    if (!state_.only_founds) next_log_ms_ = *began_ms_ + kFirstLogMs;
   }
   const uint64_t extension_ms =
       server_ && has_unheard_caller(server_->traffic()) ? kMaxHandshakeMs : 0;
@@ -347,16 +346,9 @@ void Joiner::decide() {
     if (!aliases.ok()) return take({JoinStep::Kind::kWait, aliases.status().message()});
     JoinState state = with_aliases(state_, *aliases);
     drop_strangers(state);
-    JoinStep step = next_step(state);
-    if (deps_.sole_founder != nullptr && step.kind != JoinStep::Kind::kFound &&
-        !state.peers.empty()) {
-      step = {JoinStep::Kind::kWait, explain_refused_founding(state)};
-    }
-    // `member remove` is the first step of a replacement, and must not start an empty cluster.
-    if (step.kind == JoinStep::Kind::kFound && was_listed_) step = {JoinStep::Kind::kWait, reason_};
     const auto lists_it = [&](const PeerView& peer) { return own_entry(state, peer) != nullptr; };
-    was_listed_ = was_listed_ || (state.only_founds && std::ranges::any_of(state.peers, lists_it));
-    take(step);
+    if (std::ranges::any_of(state.peers, lists_it)) state_.was_listed = true;
+    take(next_step(state));
   };
   alias_finder_.find(state_.own_urls, possible_aliases(state_), on_aliases);
 }
@@ -382,7 +374,7 @@ void Joiner::take(const JoinStep& step) {
       return finish(Status(StatusCode::kFailedPrecondition,
                            "cannot start because " + candidate_.reason() + "; " + step.reason));
     case JoinStep::Kind::kFound:
-      if (deps_.sole_founder == nullptr) {
+      if (!state_.only_founds) {
         LOG_INFO(logger_, "autopilot is starting a new cluster: no initial member has data");
       }
       return finish(member::InitialMembers{founders_});
@@ -443,11 +435,11 @@ Result<member::InitialMembers> Joiner::adopt(const JoinStep& step) {
 }
 
 void Joiner::wait(const std::string& reason) {
-  reason_ = reason;
+  state_.last_reason = reason;
   const uint64_t now_ms = loop_.now_ms();
   if (state_.listened && now_ms >= next_log_ms_) {
     next_log_ms_ = now_ms + kLogIntervalMs;
-    if (deps_.sole_founder != nullptr) {
+    if (state_.only_founds) {
       LOG_ERROR(logger_, "refusing to found a second cluster", {"data-dir", deps_.options.data_dir},
                 {"reason", reason});
     } else {

@@ -73,7 +73,7 @@ class Joiner {
   void cancel() { finish(Status(StatusCode::kCanceled, "interrupted")); }
 
   // What the joiner is waiting for.
-  const std::string& reason() const { return reason_; }
+  const std::string& reason() const { return state_.last_reason; }
 
  private:
   class Port;
@@ -119,12 +119,10 @@ class Joiner {
   std::map<std::string, PeerView> urls_;  // of peers, with what is known before they answer
   autopilotpb::Candidate candidate_;
   bool applying_ = false;                   // candidate_ is offered to the cluster
-  bool was_listed_ = false;  // it is a sole founder, and its own cluster has listed it
   uint64_t applying_to_ = 0;                // its ID
   std::optional<uint64_t> inspected_data_;  // data_identity() at the start
   bool data_arrived_ = false;               // other data has appeared since
   bool counted_keys_ = false;
-  std::string reason_ = "looking for the cluster";
   std::optional<uint64_t> began_ms_;
   uint64_t next_log_ms_ = 0;
   env::Timer timer_{loop_, [this] { poll(); }};

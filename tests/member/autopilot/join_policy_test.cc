@@ -159,6 +159,20 @@ TEST_F(JoinPolicyTest, ARestoredClusterWithAnotherTokenStopsASoleFounderButIsNot
   EXPECT_EQ(next(), Step::kFound);
 }
 
+TEST_F(JoinPolicyTest, ASoleFounderNeitherJoinsNorFoundsOnceItWasListed) {
+  run(b_, false);
+  b_.confirmed = true;
+  ASSERT_EQ(next(), Step::kAdopt);
+  state_.only_founds = true;
+  EXPECT_EQ(next(), Step::kWait);
+  state_.peers.clear();
+  EXPECT_EQ(next(), Step::kFound);
+  state_.was_listed = true;
+  state_.last_reason = "b lists it";
+  EXPECT_EQ(next(), Step::kWait);
+  EXPECT_EQ(next_step(state_).reason, "b lists it");
+}
+
 TEST_F(JoinPolicyTest, DoesNotChooseBetweenClusters) {
   run(b_, true);
   run(c_, true);
