@@ -25,12 +25,13 @@ std::string some_of(const std::set<std::string>& names) {
 void check_services(Client& client, std::vector<Finding>& findings) {
   etcd::ServiceListing listing("/skydns", {.states = {"lost"}});
   if (!read_listing(client, listing).ok()) return;
-  if (const std::set<std::string> hosts = listing.lost_hosts(); !hosts.empty()) {
+  const etcd::ServiceListing::Instances lost = listing.instances();
+  if (const std::set<std::string> hosts = listing.lost_hosts(lost); !hosts.empty()) {
     findings.push_back({Verdict::kNote, "hosts", "lost: " + some_of(hosts),
                         "check their proxies and their route to the members; if a host is gone for "
                         "good, run gatehousectl service forget HOST"});
   }
-  if (const std::set<std::string> services = listing.unserved(); !services.empty()) {
+  if (const std::set<std::string> services = listing.unserved(lost); !services.empty()) {
     findings.push_back({Verdict::kNote, "services", "no registered instance: " + some_of(services),
                         "run gatehousectl service list --cluster --state all"});
   }

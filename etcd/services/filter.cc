@@ -6,6 +6,7 @@
 #include "common/base/ascii.h"
 #include "common/base/prefix.h"
 #include "common/base/trim.h"
+#include "etcd/client/requests.h"
 
 namespace gatehouse::etcd {
 namespace {
@@ -41,7 +42,9 @@ etcdserverpb::RangeRequest read_of(const std::string& key, const std::string& en
 }
 
 etcdserverpb::RangeRequest read_of_prefix(const std::string& prefix) {
-  return read_of(prefix, prefix_end(prefix));
+  etcdserverpb::RangeRequest request = client::prefix_request(prefix);
+  request.set_serializable(true);
+  return request;
 }
 
 Status ServiceFilter::add(std::string_view name, std::string_view value) {

@@ -130,30 +130,42 @@ Status ServiceListing::take(const Status& read, const Ranges& responses) {
       for (const mvccpb::KeyValue& pair : range.kvs()) add(pair.key(), pair.value());
     }
   }
-  if (step_ == Step::kLostHosts) {
-    // Otherwise a host has just been lost, and no proxy has moved its record yet.
-    const bool complete = read.ok() && responses.at(0).count() == responses.at(1).count();
-    const bool denied = read.code() == StatusCode::kPermissionDenied;
-    if (!read.ok() && !denied) note_unlisted(read, /*hosts=*/true);
-    step_ = complete ? after_hosts() : read.ok() || denied ? Step::kHosts : Step::kRecords;
-  } else if (step_ == Step::kLostInstances) {
-    const std::vector<std::string> paths = lost_paths();
-    for (size_t i = 0; read.ok() && i < paths.size(); ++i) {
-      const bool has_records = responses.at(i * responses.size() / paths.size()).count() > 0;
-      if (has_records) served_.insert(InstanceId::of_path(paths[i]).service);
+  switch (std::exchange(step_, Step::kDone)) {
+    case Step::kLostHosts:
+      if (read.ok()) {
+        // The counts differ if a host has just been lost, and no proxy has moved its record yet.
+        step_ = responses.at(0).count() == responses.at(1).count() ? after_hosts() : Step::kHosts;
+      } else if (read.code() == StatusCode::kPermissionDenied) {
+        step_ = Step::kHosts;
+      } else {
+        note_unlisted(read, /*hosts=*/true);
+        step_ = Step::kRecords;
+      }
+      break;
+    case Step::kLostInstances: {
+      const std::vector<std::string> paths = lost_paths();
+      for (size_t i = 0; read.ok() && i < paths.size(); ++i) {
+        const bool has_records = responses.at(i * responses.size() / paths.size()).count() > 0;
+        if (has_records) served_.insert(InstanceId::of_path(paths[i]).service);
+      }
+      if (!read.ok()) step_ = Step::kRecords;
+      break;
     }
-    step_ = read.ok() ? Step::kDone : Step::kRecords;
-  } else if (step_ == Step::kHosts) {
-    step_ = read.ok() ? after_hosts() : Step::kRecords;
-    if (hosts_only_) step_ = Step::kDone;
-    if (hosts_only_) return read;
-    if (!read.ok()) note_unlisted(read, /*hosts=*/true);
-  } else if (step_ == Step::kRecords) {
-    step_ = Step::kStatuses;
-    return read;
-  } else {
-    if (!read.ok()) note_unlisted(read, /*hosts=*/false);
-    step_ = Step::kDone;
+    case Step::kHosts: {
+      const Step next = read.ok() ? after_hosts() : Step::kRecords;
+      if (hosts_only_) return read;
+      if (!read.ok()) note_unlisted(read, /*hosts=*/true);
+      step_ = next;
+      break;
+    }
+    case Step::kRecords:
+      step_ = Step::kStatuses;
+      return read;
+    case Step::kStatuses:
+      if (!read.ok()) note_unlisted(read, /*hosts=*/false);
+      break;
+    case Step::kDone:
+      break;
   }
   return Status();
 }
@@ -188,8 +200,7 @@ bool ServiceListing::may_declare(const HostRecord& host, const std::string& path
   return allowed->second.find(' ' + own.substr(own.rfind('.') + 1) + ' ') != std::string::npos;
 }
 
-void ServiceListing::merge(const HostRecord& host, bool alive,
-                           std::map<InstanceId, ServiceInstance>& all) const {
+void ServiceListing::merge(const HostRecord& host, bool alive, Instances& all) const {
   for (const auto& [path, declared] : host.instances) {
     if (declared.state == "refused" || !may_declare(host, path)) continue;
     InstanceId id = InstanceId::of_path(path);
@@ -219,8 +230,8 @@ void ServiceListing::merge(const HostRecord& host, bool alive,
   }
 }
 
-std::map<InstanceId, ServiceInstance> ServiceListing::instances() const {
-  std::map<InstanceId, ServiceInstance> all = published_;
+ServiceListing::Instances ServiceListing::instances() const {
+  Instances all = published_;
   // Live hosts come first: an instance that has moved to one of them is not lost.
   for (const bool alive : {true, false}) {
     for (const auto& [id, host] : hosts_) {
@@ -234,20 +245,20 @@ std::map<InstanceId, ServiceInstance> ServiceListing::instances() const {
   return all;
 }
 
-std::set<std::string> ServiceListing::lost_hosts() const {
+std::set<std::string> ServiceListing::lost_hosts(const Instances& listed) const {
   std::set<std::string> names;
   for (const auto& [id, host] : hosts_) {
     if (!alive_.contains(id) && !host.group.empty()) names.insert(host.host_name);
   }
-  for (const auto& [id, instance] : instances()) {
+  for (const auto& [id, instance] : listed) {
     if (instance.state == "lost") names.insert(instance.host_name);
   }
   return names;
 }
 
-std::set<std::string> ServiceListing::unserved() const {
+std::set<std::string> ServiceListing::unserved(const Instances& listed) const {
   std::set<std::string> services;
-  for (const auto& [id, instance] : instances()) {
+  for (const auto& [id, instance] : listed) {
     if (instance.state == "lost" && !served_.contains(id.service)) services.insert(id.service);
   }
   return services;
@@ -284,17 +295,18 @@ std::vector<ListedHost> ServiceListing::hosts() const {
 }
 
 std::string ServiceListing::json() const {
+  const Instances listed = instances();
   codec::JsonWriter json;
   json.begin_object().key("instances").begin_array();
-  for (const auto& [id, instance] : instances()) {
+  for (const auto& [id, instance] : listed) {
     json.begin_object().field("service", id.service).field("instance", id.instance);
     write_instance_fields(json, instance);
     json.end_object();
   }
   json.end_array();
   if (only_lost() && filter_.services.empty() && filter_.tags.empty()) {
-    write_names(json, "lost_hosts", lost_hosts());
-    write_names(json, "unserved", unserved());
+    write_names(json, "lost_hosts", lost_hosts(listed));
+    write_names(json, "unserved", unserved(listed));
   }
   if (std::ranges::count(filter_.states, "all") > 0 && !unlisted_.contains("lost")) {
     json.key("hosts").begin_array();

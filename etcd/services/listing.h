@@ -29,6 +29,8 @@ struct ListedHost {
 
 class ServiceListing {
  public:
+  using Instances = std::map<InstanceId, ServiceInstance>;
+
   // `prefix` is that of the DNS records.
   ServiceListing(std::string prefix, ServiceFilter filter);
 
@@ -43,13 +45,14 @@ class ServiceListing {
 
   // The instances that match the filter. A live record wins over a status record, which a previous
   // process may have left, and both win over a host record.
-  std::map<InstanceId, ServiceInstance> instances() const;
+  Instances instances() const;
   // By name and address. Empty unless the filter asks for lost instances.
   std::vector<ListedHost> hosts() const;
-  // The names of the hosts that have a lost instance, or are lost and in a group.
-  std::set<std::string> lost_hosts() const;
+  // The names of the hosts that have a lost instance, or are lost and in a group. Here and
+  // below, `listed` is the result of instances(), which is costly to build.
+  std::set<std::string> lost_hosts(const Instances& listed) const;
   // The services that have a lost instance and no healthy one.
-  std::set<std::string> unserved() const;
+  std::set<std::string> unserved(const Instances& listed) const;
   // Before the first read: only the hosts' records are wanted.
   void skip_instances() { hosts_only_ = true; }
   // {"instances":[{"service","instance","address","state","reason","tags",…},…],
@@ -73,13 +76,13 @@ class ServiceListing {
   // False if the host's group may not register the instance's service.
   bool may_declare(const HostRecord& host, const std::string& path) const;
   std::string state_of(const std::string& path, const ServiceInstance& declared) const;
-  void merge(const HostRecord& host, bool alive, std::map<InstanceId, ServiceInstance>& all) const;
+  void merge(const HostRecord& host, bool alive, Instances& all) const;
 
   ServiceKeys keys_;
   ServiceFilter filter_;
   Step step_;
   bool hosts_only_ = false;
-  std::map<InstanceId, ServiceInstance> published_;
+  Instances published_;
   std::map<std::string, HostRecord> hosts_;  // by ID
   std::set<std::string> alive_;              // IDs
   std::map<std::string, std::string> group_services_;  // " web api ", by group
