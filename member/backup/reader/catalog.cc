@@ -14,10 +14,10 @@ size_t first_segment_past(const std::vector<SegmentName>& segments, uint64_t ind
                              segments.begin());
 }
 
-Status add_snapshots(Target& target, Generation& generation, bool archived) {
+Status add_snapshots(Target& target, Generation& generation, bool archived, bool all_manifests) {
   const uint64_t floor = archived ? generation.floors.archive : generation.floors.snapshots;
   Result<std::vector<SnapshotName>> snapshots =
-      list_snapshots(target, generation.name, archived, floor);
+      list_snapshots(target, generation.name, archived, all_manifests ? 0 : floor);
   GATEHOUSE_RETURN_IF_ERROR(snapshots.status());
   (archived ? generation.archive : generation.snapshots) = *std::move(snapshots);
   const std::string directory = generation.name + (archived ? "/archive" : "/parts");
@@ -33,11 +33,40 @@ Status add_snapshots(Target& target, Generation& generation, bool archived) {
   return {};
 }
 
-// Whether a segment continues the first snapshot, or none needs to.
-bool has_start_of_log(const Generation& generation) {
+// False if the first snapshot lies below the floors, or lacks the segment that should continue it.
+bool floors_hold(const Generation& generation) {
   if (generation.snapshots.empty()) return true;
   const uint64_t index = generation.snapshots.front().point.index;
+  if (index < generation.floors.snapshots) return false;
   return index >= generation.head.last.index || generation.find_segment(index).has_value();
+}
+
+// Objects are read in the reverse of the order in which they are written, so that a running
+// member does not make any of them appear to be missing.
+Result<Generation> list_generation(Target& target, const std::string& name, const Floors& floors,
+                                   bool all_manifests) {
+  Generation generation{.name = name, .floors = floors};
+  const Result<Object> head = read_object(target, Kind::kHead, head_path(name));
+  generation.head_status = head.status();
+  if (head.ok()) {
+    const Result<Header> latest = read_latest_head(target, name, head->header);
+    GATEHOUSE_RETURN_IF_ERROR(latest.status());
+    generation.head = *latest;
+    generation.writer = head->body;
+    std::erase_if(generation.writer, [](unsigned char each) { return each < ' '; });
+  } else if (!is_damage(head.status())) {
+    return head.status();
+  }
+  Result<Label> label = read_label(target, name);
+  GATEHOUSE_RETURN_IF_ERROR(label.status());
+  generation.label = *std::move(label);
+  GATEHOUSE_RETURN_IF_ERROR(add_snapshots(target, generation, /*archived=*/true, all_manifests));
+  GATEHOUSE_RETURN_IF_ERROR(add_snapshots(target, generation, /*archived=*/false, all_manifests));
+  Result<std::vector<SegmentName>> segments = list_segments(target, name, floors.log);
+  GATEHOUSE_RETURN_IF_ERROR(segments.status());
+  generation.segments = *std::move(segments);
+  for (const SegmentName& segment : generation.segments) generation.bytes += segment.bytes;
+  return generation;
 }
 
 Point listed_end(Target& target, const std::string& generation) {
@@ -225,31 +254,8 @@ Result<std::vector<SegmentName>> list_segments(Target& target, const std::string
   return segments;
 }
 
-// Objects are read in the reverse of the order in which they are written, so that a running
-// member does not make any of them appear to be missing.
 Result<Generation> read_generation(Target& target, const std::string& name, const Floors& floors) {
-  Generation generation{.name = name, .floors = floors};
-  const Result<Object> head = read_object(target, Kind::kHead, head_path(name));
-  generation.head_status = head.status();
-  if (head.ok()) {
-    const Result<Header> latest = read_latest_head(target, name, head->header);
-    GATEHOUSE_RETURN_IF_ERROR(latest.status());
-    generation.head = *latest;
-    generation.writer = head->body;
-    std::erase_if(generation.writer, [](unsigned char each) { return each < ' '; });
-  } else if (!is_damage(head.status())) {
-    return head.status();
-  }
-  Result<Label> label = read_label(target, name);
-  GATEHOUSE_RETURN_IF_ERROR(label.status());
-  generation.label = *std::move(label);
-  GATEHOUSE_RETURN_IF_ERROR(add_snapshots(target, generation, /*archived=*/true));
-  GATEHOUSE_RETURN_IF_ERROR(add_snapshots(target, generation, /*archived=*/false));
-  Result<std::vector<SegmentName>> segments = list_segments(target, name, floors.log);
-  GATEHOUSE_RETURN_IF_ERROR(segments.status());
-  generation.segments = *std::move(segments);
-  for (const SegmentName& segment : generation.segments) generation.bytes += segment.bytes;
-  return generation;
+  return list_generation(target, name, floors, /*all_manifests=*/false);
 }
 
 Result<Generation> read_generation(Target& target, const std::string& name) {
@@ -257,13 +263,8 @@ Result<Generation> read_generation(Target& target, const std::string& name) {
   GATEHOUSE_RETURN_IF_ERROR(floors.status());
   // Manifests and archived snapshots are few, so those are always listed from the start.
   floors->archive = 0;
-  if (*floors == Floors()) return read_generation(target, name, *floors);
-  const Result<std::vector<SnapshotName>> snapshots = list_snapshots(target, name);
-  GATEHOUSE_RETURN_IF_ERROR(snapshots.status());
-  if (snapshots->empty() || snapshots->front().point.index >= floors->snapshots) {
-    Result<Generation> generation = read_generation(target, name, *floors);
-    if (!generation.ok() || has_start_of_log(*generation)) return generation;
-  }
+  Result<Generation> generation = list_generation(target, name, *floors, /*all_manifests=*/true);
+  if (!generation.ok() || *floors == Floors() || floors_hold(*generation)) return generation;
   return read_generation(target, name, Floors());
 }
 

@@ -179,15 +179,20 @@ Result<Generation> Maintainer::read_own_generation(bool whole_log) {
   const Result<Floors> recorded = read_floors(*target_, generation_);
   GATEHOUSE_RETURN_IF_ERROR(recorded.status());
   floors_ = floors_.combined_with(*recorded);
-  const Floors start = floors_.combined_with({.log = whole_log ? 0 : recent_log_floor_});
-  Result<Generation> generation = read_generation(*target_, generation_, start);
+  const Floors start = floors_.combined_with({.log = recent_log_floor_});
+  Result<Generation> generation = whole_log ? read_generation(*target_, generation_)
+                                            : read_generation(*target_, generation_, start);
   // A merged segment that starts earlier may have replaced those after the snapshot.
-  if (generation.ok() && start != floors_ && !reaches_head(*generation)) {
+  if (generation.ok() && !whole_log && start != floors_ && !reaches_head(*generation)) {
     generation = read_generation(*target_, generation_, floors_);
   }
   if (!generation.ok() || generation->snapshots.empty()) return generation;
-  if (generation->floors == floors_) floors_ = generation->highest_floors();
   recent_log_floor_ = generation->log_floor_for(generation->snapshots.back().point.index);
+  if (whole_log) floors_ = generation->highest_floors();
+  // Only their manifests reveal undeleted objects, and pruning removes those first.
+  if (floors_.snapshots < recorded->snapshots) {
+    GATEHOUSE_RETURN_IF_ERROR(target_->put(check_path(generation_), verdict_.encode(floors_)));
+  }
   return generation;
 }
 
@@ -210,9 +215,7 @@ Result<std::vector<Generation>> Maintainer::survey(bool whole_log) {
   GATEHOUSE_RETURN_IF_ERROR(own.status());
   catalog.push_back(*std::move(own));
   for (const std::string& name : related) {
-    const Result<Floors> floors = read_floors(*target_, name);
-    GATEHOUSE_RETURN_IF_ERROR(floors.status());
-    Result<Generation> generation = read_generation(*target_, name, *floors);
+    Result<Generation> generation = read_generation(*target_, name);
     if (skip_unreadable(name, generation.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(generation.status());
     catalog.push_back(*std::move(generation));
@@ -275,21 +278,6 @@ bool Maintainer::skip_unreadable(const std::string& generation, const Status& er
   return true;
 }
 
-// An operator may have removed delete markers. Pruning above those objects would leave a gap.
-Result<bool> Maintainer::lower_floors_if_undeleted(const Generation& own) {
-  if (floors_.snapshots == 0) return false;
-  // Undeleted objects matter if they adjoin the retained ones, so the listing need not go far back.
-  const uint64_t first = own.snapshots.front().point.index;
-  const uint64_t reach = std::min(first, own.snapshots.back().point.index - first);
-  const Result<std::vector<SnapshotName>> found =
-      list_snapshots(*target_, generation_, /*archived=*/false, first - reach);
-  GATEHOUSE_RETURN_IF_ERROR(found.status());
-  if (found->empty() || found->front().point.index >= floors_.snapshots) return false;
-  GATEHOUSE_RETURN_IF_ERROR(target_->put(check_path(generation_), verdict_.encode(Floors())));
-  floors_ = {};
-  return true;
-}
-
 Status Maintainer::prune(const std::vector<Generation>& catalog, bool in_charge) {
   Retention retention(*target_, catalog, ages_,
                       {.minimum = Policy::of(options_), .merge_grace = merge_batch(options_)});
@@ -300,11 +288,6 @@ Status Maintainer::prune(const std::vector<Generation>& catalog, bool in_charge)
   if (!in_charge || options_.never_delete) return {};
   const Result<Retention::Paths> expired = retention.expired(catalog.front());
   GATEHOUSE_RETURN_IF_ERROR(expired.status());
-  const std::vector<SnapshotName>& snapshots = catalog.front().snapshots;
-  if (!snapshots.empty() && std::ranges::count(*expired, snapshots.front().path(generation_)) > 0) {
-    const Result<bool> lowered = lower_floors_if_undeleted(catalog.front());
-    if (!lowered.ok() || *lowered) return lowered.status();
-  }
   for (size_t i = 0; i < std::min(expired->size(), kMaxRemovalsPerPass); ++i) {
     GATEHOUSE_RETURN_IF_ERROR(target_->remove((*expired)[i]));
   }

@@ -49,7 +49,8 @@ class Maintainer {
   Status read_verdict();
   Status check();
   Status check_chain(Verdict& verdict);
-  // Without `whole_log`, the result may lack the segments before the latest snapshot.
+  // Without `whole_log`, the result may lack undeleted objects and the segments before the latest
+  // snapshot.
   Result<Generation> read_own_generation(bool whole_log);
   // The generations of the same history, with the member's own first.
   Result<std::vector<Generation>> survey(bool whole_log);
@@ -57,7 +58,6 @@ class Maintainer {
   Status watch_head(const std::string& generation);
   // Whether the error only makes another generation unreadable. Warns once per generation.
   bool skip_unreadable(const std::string& generation, const Status& error);
-  Result<bool> lower_floors_if_undeleted(const Generation& own);
   Status prune(const std::vector<Generation>& catalog, bool in_charge);
 
   const Options options_;

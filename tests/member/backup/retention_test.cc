@@ -66,20 +66,34 @@ class VersionedBucketTest : public BackupUpkeepTest {
     };
   }
 
+  // Manifests are always listed from the start, because they reveal undeleted objects.
   size_t markers_read_by_a_restarted_member() {
     restart(member_->disk());
     markers_read_.clear();
     run(3 * kHourMs);
-    size_t all = 0;
-    for (const auto& [directory, count] : markers_read_) all += count;
-    return all;
+    return markers_read_["/log/"] + markers_read_["/parts/"];
+  }
+
+  // As `gatehousectl backup prune` does it.
+  void prune() {
+    const std::vector<Generation> all = catalog();
+    Ages ages([] { return uint64_t{0}; });
+    Retention retention(target_, all, ages, {});
+    ASSERT_TRUE(retention.update_ages().ok());
+    const Retention::Paths expired = *retention.expired(all.front());
+    for (const std::string& path : expired) ASSERT_TRUE(target_.remove(path).ok());
+  }
+
+  ptrdiff_t count_existing(const std::map<std::string, std::string>& objects) const {
+    return std::ranges::count_if(
+        objects, [this](const auto& each) { return target_.objects.contains(each.first); });
   }
 
   std::map<std::string, std::string> deleted_;
   std::map<std::string, size_t> markers_read_;  // by directory
 };
 
-TEST_F(VersionedBucketTest, ListingsDoNotGrowWithAge) {
+TEST_F(VersionedBucketTest, ListingsOfTheLogAndPartsDoNotGrowWithAge) {
   run(5 * kDayMs - 3 * kHourMs);
   const size_t young = markers_read_by_a_restarted_member();
   run(25 * kDayMs - 3 * kHourMs);
@@ -113,6 +127,56 @@ TEST_F(VersionedBucketTest, RetentionLeavesNoGapAboveUndeletedObjects) {
     EXPECT_EQ(whole.windows().size(), 1U) << hour;
   }
   EXPECT_LE(hours_kept(), 7U);
+}
+
+TEST_F(VersionedBucketTest, ObjectsThatAreUndeletedLongAfterTheirExpiryExpireAgain) {
+  run(20 * kHourMs);
+  const auto undeleted = deleted_;
+  run(20 * kHourMs);
+  target_.objects.insert(undeleted.begin(), undeleted.end());
+  ASSERT_EQ(own().windows().size(), 2U);
+  run(8 * kHourMs);
+  EXPECT_EQ(own().windows().size(), 1U);
+  EXPECT_EQ(count_existing(undeleted), 0);
+}
+
+TEST_F(VersionedBucketTest, PruneDeletesUndeletedObjectsIfMembersNeverDelete) {
+  options_.never_delete = true;
+  restart({{.id = 1}});
+  run(20 * kHourMs);
+  prune();
+  run(kHourMs);
+  const auto undeleted = deleted_;
+  ASSERT_FALSE(undeleted.empty());
+  target_.objects.merge(deleted_);
+  run(8 * kHourMs);
+  prune();
+  EXPECT_EQ(count_existing(undeleted), 0);
+  EXPECT_LE(hours_kept(), 7U);
+}
+
+TEST_F(VersionedBucketTest, AnInterruptedExpiryOfUndeletedObjectsLeavesNoneBehind) {
+  run(20 * kHourMs);
+  const auto undeleted = deleted_;
+  target_.objects.merge(deleted_);
+  const auto remove = std::exchange(target_.before_remove, [](const std::string& path) {
+    return path.ends_with(".log") ? unavailable("interrupted") : Status();
+  });
+  run(8 * kHourMs);
+  target_.before_remove = remove;
+  restart(member_->disk());
+  run(2 * kHourMs);
+  EXPECT_EQ(count_existing(undeleted), 0);
+}
+
+TEST_F(VersionedBucketTest, AReaderListsTheSnapshotsOnce) {
+  run(20 * kHourMs);
+  size_t listings = 0;
+  target_.on_list = [&](const std::string& prefix, const std::string& /*start_after*/) {
+    if (prefix.ends_with("/snapshots/")) ++listings;
+  };
+  ASSERT_GT(own().floors.snapshots, 0U);
+  EXPECT_EQ(listings, 1U);
 }
 
 TEST_F(VersionedBucketTest, ChecksListOnlyTheEndOfAMergedLog) {
