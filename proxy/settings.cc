@@ -96,7 +96,9 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.idle_method_metrics = options.metrics_idle_methods;
   route.log_calls = options.log_calls;
   if (options.enable_v2) {
-    route.v2.emplace(v2keys::Options{.prefix = options.v2_key_prefix, .one_member = false});
+    // Only the member may time a write out: the proxy's error would not stop it.
+    route.v2.emplace(v2keys::Options{
+        .prefix = options.v2_key_prefix, .request_timeout_ms = 0, .one_member = false});
   }
   return route;
 }

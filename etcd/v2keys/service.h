@@ -26,7 +26,7 @@ namespace gatehouse::v2keys {
 
 struct Options {
   std::string prefix = "/v2";          // of the keys, as v3 has them
-  uint64_t request_timeout_ms = 7000;  // etcd's, with the default election timeout
+  uint64_t request_timeout_ms = 7000;  // etcd's, with the default election timeout; 0: none
   // False where the next call may go to a member that has not heard of the last one.
   bool one_member = true;
 };

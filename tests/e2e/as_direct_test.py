@@ -2,14 +2,16 @@
 """With default flags, the proxy sets no limit and gives no address that a direct client would not have.
 as_direct_test.py [--proxy PROGRAM] [TEST]"""
 
+import contextlib
 import json
+import select
 import subprocess
 
 from tests.e2e import support
 from tests.lib import certificates, cluster, etcd_grpc
 from tests.lib.cluster import OURS, EtcdCluster, ctl, wait_for
 from tests.lib.etcd_grpc import grpc
-from tests.lib.etcd_rest import b64, post
+from tests.lib.etcd_rest import Rest, b64, post
 
 
 class AsDirect(support.Case):
@@ -39,6 +41,18 @@ class AsDirect(support.Case):
         self.assert_logs(without_member, "cannot connect to a member")
         for server in (survivor, without_quorum, without_member) * 5:
             self.assertIn("Error: context deadline exceeded", cluster.try_ctl(server, "--command-timeout=100ms", "put", "k", "v").stderr)
+
+    def test_a_v2_write_waits_for_a_frozen_member(self):
+        member = self.enterContext(EtcdCluster(1, kind=OURS))[0]
+        proxy = self.proxy([member.endpoint], "--enable-v2")
+        ctl(proxy, "put", "k", "v")
+        client = self.enterContext(contextlib.closing(Rest(proxy)))
+        self.assertEqual(client.request("PUT", "/v2/keys/k?value=1").status, 201)
+        member.pause()
+        client.connection.request("PUT", "/v2/keys/k?value=2")
+        self.assertEqual(select.select([client.connection.sock], [], [], 8)[0], [], "a member's own timeout is 7 s")
+        member.resume()
+        self.assertEqual(client.connection.getresponse().status, 200)
 
     def test_a_proxy_that_serves_tls_advertises_https(self):
         members, tls = self.enterContext(EtcdCluster(1, kind=OURS)), certificates.make(self.scratch())
