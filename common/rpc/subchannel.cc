@@ -448,7 +448,7 @@ void Subchannel::Impl::check_suspended(Connection& connection, uint64_t since_ms
       connection.pinged_ms = now_ms();
       link.ping();
     }
-    if (!keep(now_ms() - since_ms, link.acknowledged())) link.close(why);
+    if (!connection.verified || !keep(now_ms() - since_ms, link.acknowledged())) link.close(why);
     return;
   }
   const bool replaced =

@@ -70,7 +70,7 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
       path_(path),
       kind_(kind),
       for_leader_(is_for_leader(path)),
-      changes_(may_change_data(path, kind)),
+      changes_(kind.part_of_lock || may_change_data(path, kind)),
       options_(std::move(options)),
       handler_(handler) {
   upstream_.retry_budget_.on_call();
@@ -178,7 +178,7 @@ void Call::move_away(const Status& why) {
 
 bool Call::needs_connection() const {
   // The services resume lasting streams themselves.
-  if (etcd::is_lasting_method(path_)) return false;
+  if (etcd::is_lasting_method(path_)) return changes_;
   if (changes_ || (responding_ && !addresses_cluster())) return true;
   return options_.wait_for_ready && !may_repeat({unavailable(""), {}, rpc::Executed::kMaybe});
 }

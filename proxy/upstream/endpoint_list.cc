@@ -85,6 +85,16 @@ Row* EndpointList::find_row(const EndpointId& id) {
   return name != nullptr ? find_in(name->rows, id.ip, &Row::ip) : nullptr;
 }
 
+bool EndpointList::serves(const Row& row) const {
+  return row.reported.history.current() && !choice_.excludes(row.reported.history);
+}
+
+bool EndpointList::is_connected() const {
+  return std::ranges::any_of(names_, [this](const Name& name) {
+    return std::ranges::any_of(name.rows, [this](const Row& row) { return serves(row); });
+  });
+}
+
 bool EndpointList::is_contradicted(const Row& row, const Identity& identity) const {
   return !row.connected.empty() && identity.contradicts(row.reported) &&
          !choice_.excludes(row.reported.history);
@@ -242,9 +252,6 @@ bool EndpointList::has_first_reports() const {
 }
 
 void EndpointList::remove_unlisted(Name& name) const {
-  const auto serves = [this](const Row& row) {
-    return row.reported.history.current() && !choice_.excludes(row.reported.history);
-  };
   const bool replaced =
       std::ranges::any_of(name.rows, [&](const Row& row) { return row.listed && serves(row); });
   std::erase_if(name.rows,

@@ -93,6 +93,8 @@ class EndpointList {
   // These return null for what is not in the list. The functions below then change nothing.
   const Name* find(const std::string& name) const;
   const Row* find(const EndpointId& id) const;
+  // Some loop has a working connection to the chosen cluster.
+  bool is_connected() const;
   const HistoryChoice& choice() const { return choice_; }
   // If not 0, there is no choice yet, and no connection may be admitted until then at the latest.
   uint64_t first_choice_ms() const { return first_choice_ms_; }
@@ -124,6 +126,7 @@ class EndpointList {
  private:
   Name* find_name(const std::string& name);
   Row* find_row(const EndpointId& id);
+  bool serves(const Row& row) const;
   bool is_contradicted(const Row& row, const Identity& identity) const;
   void await_first_reports(uint64_t now_ms);
   std::vector<ReportedHistory> votes() const;

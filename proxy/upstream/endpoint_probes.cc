@@ -156,14 +156,19 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
 
 void Endpoint::leave_if_silent() {
   const Status why = unavailable("connection to " + address() + ": the member has not answered");
-  auto keep = [this, outage_ms = uint64_t{0}](uint64_t silent_ms, bool acknowledged) mutable {
+  auto keep = [this, limit_ms = kMaxSilenceMs](uint64_t silent_ms, bool acknowledged) mutable {
     const bool needed = std::ranges::any_of(in_flight_, &Call::needs_connection);
-    if (!needed && (connected() || abandoned_ms_)) return false;
-    // As long as new calls wait for a member, so do those that have been sent.
-    if (needed && upstream_.holds_calls()) outage_ms = silent_ms;
-    const uint64_t wait_ms = std::min(outage_ms + kMaxSilenceMs, options_.outage_wait_ms);
+    // An abandoned write can be overtaken only through another connection. Without one, this is the
+    // last tie to the cluster.
+    upstream_.refresh_list();
+    if (!needed && (connected() || (abandoned_ms_ && upstream_.list_.is_connected()))) return false;
     // A reset cannot recall what the host of a frozen member has received.
-    return acknowledged || silent_ms < std::max(kMaxSilenceMs, wait_ms);
+    if (acknowledged) limit_ms = silent_ms + kMaxSilenceMs;
+    // As long as new calls wait for a member, so do those that have been sent.
+    if (needed && upstream_.holds_calls()) {
+      limit_ms = std::max(limit_ms, std::min(silent_ms + kMaxSilenceMs, options_.outage_wait_ms));
+    }
+    return silent_ms < limit_ms;
   };
   const size_t streams = streams_;
   const size_t calls = calls_;

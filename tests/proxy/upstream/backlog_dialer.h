@@ -16,10 +16,11 @@ class BacklogDialer final : public net::Dialer {
   explicit BacklogDialer(net::Dialer& lower) : lower_(lower) {}
 
   void set_delivering(bool delivering) { delivering_ = delivering; }
+  void set_acknowledged(bool acknowledged) { acknowledged_ = acknowledged; }
 
   std::unique_ptr<net::Dial> dial(const std::string& address, Done done) override {
     return lower_.dial(address, [this, done = std::move(done)](auto stream) mutable {
-      if (stream.ok()) *stream = std::make_unique<Stream>(std::move(*stream), delivering_);
+      if (stream.ok()) *stream = std::make_unique<Stream>(std::move(*stream), *this);
       done(std::move(stream));
     });
   }
@@ -27,13 +28,14 @@ class BacklogDialer final : public net::Dialer {
  private:
   class Stream final : public env::ByteStream {
    public:
-    Stream(std::unique_ptr<env::ByteStream> lower, const bool& delivering)
-        : lower_(std::move(lower)), delivering_(delivering) {}
+    Stream(std::unique_ptr<env::ByteStream> lower, const BacklogDialer& dialer)
+        : lower_(std::move(lower)), dialer_(dialer) {}
 
     void start(Sink& sink) override { lower_->start(sink); }
     void write(std::string_view bytes) override { lower_->write(bytes); }
     size_t unsent() const override { return lower_->unsent(); }
-    bool delivering() const override { return delivering_; }
+    bool delivering() const override { return dialer_.delivering_; }
+    bool acknowledged() const override { return dialer_.acknowledged_; }
     void pause_reading() override { lower_->pause_reading(); }
     void resume_reading() override { lower_->resume_reading(); }
     void finish_writing() override { lower_->finish_writing(); }
@@ -41,11 +43,12 @@ class BacklogDialer final : public net::Dialer {
 
    private:
     const std::unique_ptr<env::ByteStream> lower_;
-    const bool& delivering_;
+    const BacklogDialer& dialer_;
   };
 
   net::Dialer& lower_;
   bool delivering_ = false;
+  bool acknowledged_ = false;
 };
 
 }  // namespace gatehouse::upstream::testing

@@ -133,6 +133,18 @@ TEST_F(ImpairedMember, KeepsItsCampaigns) {
   EXPECT_EQ(share_of_30_calls("m2:1"), 0);
 }
 
+TEST_F(ImpairedMember, KeepsTheWatchesOfLocks) {
+  for (Recorder& call : streams) {
+    cluster.begin(call, {.stream = true, .repeat = Repeat::kUntilAnswered, .part_of_lock = true},
+                  "/test.Echo/Chat");
+    call.call->send("first");
+  }
+  cluster.rig.sim.advance(10);
+  cluster.rig.network.partition("client", "m2:1");
+  cluster.rig.sim.advance(10'000);
+  EXPECT_EQ(ended(streams), 0);
+}
+
 TEST_F(ImpairedMember, KeepsItsWritesThroughASilence) {
   start_slow_writes();
   open_streams();
@@ -144,6 +156,20 @@ TEST_F(ImpairedMember, KeepsItsWritesThroughASilence) {
   cluster.rig.network.heal("client", "m2:1");
   cluster.rig.sim.advance(5000);
   for (const Recorder& write : writes) EXPECT_EQ(write.status(), "OK");
+}
+
+TEST_F(ImpairedMember, KeepsItsWritesWhileItsHostAcknowledgesThem) {
+  start_slow_writes();
+  cluster.rig.network.partition("client", "m2:1");
+  for (int i = 0; i < 10; ++i) {
+    cluster.dialer.set_acknowledged(true);
+    cluster.rig.sim.advance(10'000);
+    cluster.dialer.set_acknowledged(false);  // as for a round trip after another call was canceled
+    cluster.rig.sim.advance(200);
+  }
+  EXPECT_EQ(ended(writes), 2);
+  cluster.rig.sim.advance(Endpoint::kMaxSilenceMs);
+  EXPECT_EQ(ended(writes), 3);
 }
 
 TEST_F(ImpairedMember, WithAStalledDiskIsLeftOnceItHasHandedOverLeadership) {

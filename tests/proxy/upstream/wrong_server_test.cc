@@ -282,6 +282,8 @@ TEST_F(WrongServer, ASilentConnectionKeepsItsClusterAndServesAgain) {
   start_proxy({"m1:1"});
   dns.owners["m1"] = kOther;
   cluster.rig.network.partition("client", "m1:1");
+  Recorder abandoned;
+  cluster.unary(abandoned, kWrite, {.deadline_ms = cluster.rig.sim.now_ms() + 1000});
   cluster.rig.sim.advance(10'000);
   EXPECT_GT(cluster.statuses[kOther], 0);
   EXPECT_EQ(cluster.range_once(), StatusCode::kUnavailable);
