@@ -65,7 +65,7 @@ struct CallKind {
   // Use only connections up to this number (Upstream::last_connection()). The call fails with
   // Unavailable if none of them is left.
   uint64_t max_connection = kAnyConnection;
-  bool part_of_lock = false;  // it stays with its member, as the Lock call that it stands for would
+  bool part_of_lock = false;  // it stays with its member, like a forwarded Lock call
 };
 
 struct Options {

@@ -113,7 +113,7 @@ class BadInput(Case):
 
     def test_rest_body(self):
         file = self.scratch() / "body"
-        file.write_text(json.dumps({"key": "YQ==", "value": "A" * (8 * MIB)}))
+        file.write_text(json.dumps({"key": "YQ==", "value": "A" * (16 * MIB)}))
         for how in (["--http1.1"], ["--http1.1", "-H", "Transfer-Encoding: chunked"], ["--http2-prior-knowledge"]):
             with self.subTest(how):
                 code, status, body, err = support.curl(*how, "-H", "Expect:", "--data-binary", f"@{file}",
@@ -135,9 +135,9 @@ class BadInput(Case):
                 self.assertEqual(json.loads(body)["error"]["code"], 3)
 
     def test_rest_body_that_members_refuse(self):
-        """Larger than a request may be, smaller than what is refused unread."""
+        """A request below the proxy's own limit gets the member's verdict."""
         status, answer = support.put(self.target.port, "big", "x" * (1900 * 1024))
-        self.assertEqual((status, answer["code"]), (429, 8), answer)
+        self.assertEqual((status, answer["code"], answer["message"]), (400, 3, "etcdserver: request is too large"))
 
     def test_grpc_message(self):
         """The length in front of a message is believed no further than the limit."""

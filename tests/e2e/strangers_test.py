@@ -109,7 +109,7 @@ class Strangers(Case):
             self.assert_counts(server, "streams", too_many_streams)
             self.assert_counts(server, "frames", flood)
             self.assert_counts(server, "request_bytes", too_large_message)
-            self.assert_counts(server, "request_bytes", lambda: self.assertEqual(post("/v3/kv/put", b"x" * (4 << 20)), 429))
+            self.assert_counts(server, "request_bytes", lambda: self.assertEqual(post("/v3/kv/put", b"x" * (16 << 20)), 429))
             self.assert_counts(server, "json_depth", lambda: self.assertEqual(post("/v3/kv/txn", '{"success":[{"request_txn":' * 200), 400))
             if server.name == "member":
                 self.assert_counts(server, "operations", lambda: self.assertEqual(
