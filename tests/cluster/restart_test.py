@@ -79,7 +79,8 @@ class Restart(Case):
 
     def test_an_heir_that_is_stopped_during_its_election_passes_leadership_on(self) -> None:
         members = self.members(5)
-        support.prevent_elections(members)
+        # The leader asks another heir after three heartbeats. If the first is only waiting for its disk, they split the vote.
+        support.prevent_elections(members, "--heartbeat-interval=500")
         for delay_ms in (0.2, 0.4, 0.6, 0.8, 1, 1.3, 1.6, 2):  # some are before its election, some after
             leader = members.leader()
             heir = min(members.followers(), key=lambda member: int(members.id_of(member), 16))

@@ -50,11 +50,11 @@ def put_many(member, count, prefix="k", size=100):
     rest.close()
 
 
-def prevent_elections(members):
+def prevent_elections(members, *flags):
     """Restarts the members with an election timeout beyond CALL_TIMEOUT_S. Within that time, only a handover gives a new leader."""
     for member in members:
         member.stop()
-        member.argv.append("--election-timeout=50000")
+        member.argv += ["--election-timeout=50000", *flags]
         member.start()
 
 
