@@ -108,7 +108,7 @@ bool Call::hold() {
 
 void Call::on_hold_timer() {
   if (!held_->refusal.ok()) {
-    const rpc::CallResult result{held_->refusal, {}, rpc::Executed::kNo};
+    const rpc::CallResult result{held_->refusal, {}, executed_before_};
     held_.reset();
     return handler_.on_finish(result);  // may destroy this
   }
@@ -153,6 +153,10 @@ void Call::start_attempt(Endpoint& endpoint) {
 
 void Call::end_attempt(const rpc::CallResult* result) {
   attempt_.reset();
+  if (result != nullptr && result->executed != rpc::Executed::kNo &&
+      kind_.repeat != Repeat::kNever) {
+    executed_before_ = rpc::Executed::kMaybe;
+  }
   const bool outlier = endpoint_->on_call_ended(*this, result);
   if (outlier) upstream_.on_outlier(*endpoint_, result->status);
   upstream_.on_attempt_ended();
@@ -278,7 +282,10 @@ void Call::on_finish(const rpc::CallResult& result) {
   // A direct client would not have noticed an attempt that found no connection.
   const bool free = kept.executed == rpc::Executed::kNo &&
                     (endpoint_->leaving() || (options_.wait_for_ready && !endpoint_->reachable()));
-  if (!may_repeat(kept) || !(free || spend_retry()) || !repeat()) handler_.on_finish(kept);
+  if (may_repeat(kept) && (free || spend_retry()) && repeat()) return;
+  // The services resume a stream only if it has reached a member, on any of its attempts.
+  if (kept.executed == rpc::Executed::kNo) kept.executed = executed_before_;
+  handler_.on_finish(kept);
 }
 
 bool Call::other_endpoint_may_vote() const {

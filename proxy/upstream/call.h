@@ -124,6 +124,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   uint64_t progress_us_ = 0;
   bool responding_ = false;             // a message has arrived
   std::vector<const Endpoint*> tried_;  // filled from the second attempt on
+  rpc::Executed executed_before_ = rpc::Executed::kNo;  // by the attempts that have ended
 
   // Until the client has seen something of the answer:
   bool repeatable_ = true;

@@ -221,6 +221,19 @@ TEST(Upstream, RetriesStopWhenTheBudgetIsSpent) {
   EXPECT_GT(cluster.metrics.retries_refused.value(), 100u);
 }
 
+TEST(Upstream, ALastAttemptAtAStoppedMemberDoesNotHideTheEarlierOnes) {
+  Cluster cluster;
+  cluster.stop("m1:1");
+  cluster.rig.sim.advance(1000);
+  rpc::CallOptions failing;
+  failing.metadata = {{"status", "14"}};
+  Recorder recorder;
+  cluster.unary(recorder, kStream, failing);
+  ASSERT_EQ(recorder.code(), StatusCode::kUnavailable);
+  EXPECT_EQ(cluster.started(), 2);
+  EXPECT_EQ(recorder.result.value_or(rpc::CallResult()).executed, rpc::Executed::kMaybe);
+}
+
 TEST(Upstream, OnlyUnavailableIsRepeated) {
   Cluster cluster;
   rpc::CallOptions failing;
