@@ -1,6 +1,6 @@
 gatehouse_library(common_rpc
   SOURCES backoff.cc call_span.cc framing.cc gzip.cc http_call.cc inbound.cc lasting_calls.cc local_target.cc metadata.cc server.cc server_call.cc
-    memory_budget.cc response_writer.cc subchannel.cc timeout.cc unary.cc wire.cc
+    memory_budget.cc response_writer.cc subchannel.cc subchannel_suspension.cc timeout.cc unary.cc wire.cc
   DEPS common_base common_env common_http common_httpio common_trace
   PRIVATE_DEPS common_codec ZLIB::ZLIB)
 

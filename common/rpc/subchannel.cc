@@ -1,7 +1,6 @@
 #include "common/rpc/subchannel.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <optional>
 #include <utility>
@@ -9,8 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/http/fields.h"
-#include "common/rpc/call_list.h"
-#include "common/rpc/http_call.h"
+#include "common/rpc/subchannel_impl.h"
 #include "common/rpc/timeout.h"
 #include "common/rpc/wire.h"
 
@@ -34,10 +32,6 @@ std::string_view channel_state_name(ChannelState state) {
 
 namespace {
 
-constexpr uint64_t kSilenceCheckMs = 50;
-// gRPC servers close a connection that is pinged too often; etcd's limit is 5 s.
-constexpr uint64_t kMinPingIntervalMs = 10'000;
-
 // For a Unix socket, etcd's client sends the file name. gRPC's "localhost" stands in for names that
 // are not valid in an authority.
 std::string authority_of(std::string_view address) {
@@ -53,137 +47,6 @@ std::string authority_of(std::string_view address) {
 }
 
 }  // namespace
-
-class Subchannel::Impl final : public HttpCall::Owner,
-                               public ClientConnection::Listener,
-                               public CallTarget,
-                               private env::TurnEndHook {
- public:
-  Impl(Subchannel& self, env::Executor& executor, net::Dialer& dialer, env::Entropy& entropy,
-       std::string address, SubchannelOptions options, Subchannel::Listener* listener);
-  ~Impl() override;
-
-  std::unique_ptr<ClientCall> start_verified(std::string_view path, const CallOptions& options,
-                                             ClientHandler& handler, Traffic traffic);
-  CallTarget& target(Traffic traffic) {
-    return targets_[(traffic.lasting ? 2U : 0U) + (traffic.urgent ? 1U : 0U)];
-  }
-  void open_bypass();
-  void close_bypass();
-  bool has_bypass() const {
-    return std::ranges::any_of(connections_,
-                               [](const Connection& each) { return each.bypass && each.verified; });
-  }
-  bool accepts_calls() const {
-    return std::ranges::any_of(connections_, [](const Connection& each) {
-      return each.verified && !each.given_up &&
-             each.link->state() == ClientConnection::State::kReady;
-    });
-  }
-  // The target of Subchannel::unverified().
-  std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
-                                    ClientHandler& handler) override;
-  bool has_unverified() const {
-    return std::ranges::any_of(connections_, [](const Connection& each) {
-      return each.was_ready && !each.given_up && !each.verified;
-    });
-  }
-  void admit();
-  void refuse_unverified(const Status& why);
-  void fail_waiting(const Status& why);
-  void connect_now();
-  void drain();
-  size_t suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep);
-  bool has_suspended() const { return std::ranges::any_of(connections_, &Connection::suspended); }
-  uint64_t now_ms() const { return executor_.now_ms(); }
-  bool uploading() const override {
-    return std::any_of(connections_.begin(), connections_.end(),
-                       [](const Connection& each) { return each.link->uploading(); });
-  }
-
-  ChannelState state() const { return state_; }
-  const Status& last_error() const { return last_error_; }
-  const std::string& address() const { return address_; }
-  size_t calls_in_flight() const { return open_.size(); }
-  size_t calls_waiting() const { return waiting_.size() + waiting_lasting_.size(); }
-  size_t connections() const { return connections_.size(); }
-
- private:
-  struct Connection {
-    std::unique_ptr<ClientConnection> link;
-    bool was_ready = false;
-    bool verified = false;
-    bool given_up = false;  // canceled, draining or lost, and already handled
-    bool reserved = false;  // closed to lasting calls
-    bool bypass = false;
-    uint64_t ready_at_ms = 0;
-    std::unique_ptr<env::Timer> silence;  // see suspend_silent()
-    std::optional<uint64_t> pinged_ms;
-
-    bool suspended() const { return silence != nullptr; }
-  };
-  struct Target final : CallTarget {
-    Target(Impl& the_owner, Traffic the_traffic) : owner(the_owner), traffic(the_traffic) {}
-    std::unique_ptr<ClientCall> start(std::string_view path, const CallOptions& options,
-                                      ClientHandler& handler) override {
-      return owner.start_verified(path, options, handler, traffic);
-    }
-    Impl& owner;
-    const Traffic traffic;
-  };
-
-  // HttpCall::Owner
-  void on_call_over(HttpCall& call) override;
-  std::string waiting_for() const override;
-  bool going() const override { return going_; }
-  // ClientConnection::Listener
-  void on_connection_state(ClientConnection& link, ClientConnection::State state) override;
-  void on_can_open(ClientConnection& link) override;
-  // env::TurnEndHook
-  void on_turn_end() override;
-
-  bool try_open(HttpCall& call, std::string_view path, const Metadata& metadata,
-                bool verified = true, bool bypass = false);
-  void open_waiting();
-  void connect_for_waiting();
-  void connect();
-  void retry();
-  void give_up(Connection& connection);
-  void check_suspended(Connection& connection, uint64_t since_ms, const Status& why, Keep& keep);
-  Connection& find(const ClientConnection& link);
-  Status unreachable() const;
-  size_t count(ClientConnection::State state) const;
-  size_t usable() const;  // connections that take calls, now or soon
-  bool has_reserved() const;
-  void update_state();
-  void install(ChannelState state);
-
-  Subchannel& self_;
-  env::Executor& executor_;
-  net::Dialer& dialer_;
-  env::Entropy& entropy_;
-  const std::string address_;
-  const SubchannelOptions options_;
-  Subchannel::Listener* const listener_;
-
-  ChannelState state_ = ChannelState::kIdle;
-  ChannelState told_ = ChannelState::kIdle;
-  Status last_error_;
-  bool wanted_ = false;  // stays connected from the first use on
-  bool going_ = false;
-  bool failing_ = false;        // the last attempt to connect failed
-  uint64_t attempt_at_ms_ = 0;  // when it began
-  bool quick_loss_ = false;     // the last connection that was ready was so only for a moment
-  Backoff backoff_;
-  env::Timer backoff_timer_;  // armed: no new connection before it fires
-  std::vector<Connection> connections_;
-  CallList waiting_;
-  CallList waiting_lasting_;
-  CallList open_;
-  std::array<Target, 4> targets_{Target(*this, {false, false}), Target(*this, {false, true}),
-                                 Target(*this, {true, false}), Target(*this, {true, true})};
-  http::RequestHead head_;  // of the next call, kept for its room
-};
 
 Subchannel::Impl::Impl(Subchannel& self, env::Executor& executor, net::Dialer& dialer,
                        env::Entropy& entropy, std::string address, SubchannelOptions options,
@@ -415,73 +278,16 @@ void Subchannel::Impl::drain() {
   update_state();
 }
 
-size_t Subchannel::Impl::suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep) {
-  size_t suspended = 0;
-  for (Connection& connection : connections_) {
-    const ClientConnection& link = *connection.link;
-    const bool open = link.state() == ClientConnection::State::kReady ||
-                      link.state() == ClientConnection::State::kDraining;
-    if (!open || link.heard_ms() >= since_ms || connection.suspended()) continue;
-    ++suspended;
-    connection.given_up = true;
-    connection.silence =
-        std::make_unique<env::Timer>(executor_, [this, &link, since_ms, why, own = keep]() mutable {
-          check_suspended(find(link), since_ms, why, own);
-        });
-    connection.silence->arm(0);
-  }
-  if (suspended == 0) return 0;
-  for (Connection& each : connections_) each.bypass = false;
-  last_error_ = why;
-  retry();
-  return suspended;
-}
-
-void Subchannel::Impl::check_suspended(Connection& connection, uint64_t since_ms, const Status& why,
-                                       Keep& keep) {
-  ClientConnection& link = *connection.link;
-  connection.silence->arm(kSilenceCheckMs);
-  if (link.heard_ms() < since_ms) {
-    // Its calls may have nothing to receive for a long time.
-    const std::optional<uint64_t> last_ms = connection.pinged_ms;
-    if (!last_ms || (*last_ms < since_ms && now_ms() >= *last_ms + kMinPingIntervalMs)) {
-      connection.pinged_ms = now_ms();
-      link.ping();
-    }
-    if (!connection.verified || !keep(now_ms() - since_ms, link.acknowledged())) link.close(why);
-    return;
-  }
-  const bool replaced =
-      accepts_calls() || !connection.verified || link.state() != ClientConnection::State::kReady;
-  if (!replaced && has_unverified()) return;  // that one may yet be refused
-  connection.silence->cancel();
-  executor_.destroy_later(std::move(connection.silence));
-  if (replaced) {
-    link.drain();
-    if (listener_ != nullptr) listener_->on_suspension_ended();
-    return;
-  }
-  for (Connection& each : connections_) {
-    if (each.was_ready || std::exchange(each.given_up, true)) continue;
-    each.link->drain();  // cancels the attempt
-  }
-  connection.given_up = false;
-  failing_ = false;
-  last_error_ = Status();
-  update_state();
-  if (options_.verify_connections) listener_->on_unverified_connection();
-  open_waiting();
-}
-
-Subchannel::Impl::Connection& Subchannel::Impl::find(const ClientConnection& link) {
+std::vector<Subchannel::Impl::Connection>::iterator Subchannel::Impl::find(
+    const ClientConnection& link) {
   const auto found = std::ranges::find_if(
       connections_, [&link](const Connection& each) { return each.link.get() == &link; });
   CHECK(found != connections_.end());
-  return *found;
+  return found;
 }
 
 void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnection::State state) {
-  Connection* const found = &find(link);
+  const auto found = find(link);
   switch (state) {
     case ClientConnection::State::kConnecting:
       break;
@@ -500,7 +306,7 @@ void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnect
       break;
     case ClientConnection::State::kClosed: {
       Connection lost = std::move(*found);
-      connections_.erase(connections_.begin() + (found - connections_.data()));
+      connections_.erase(found);
       give_up(lost);
       executor_.destroy_later(std::move(lost.link));
       if (lost.suspended() && listener_ != nullptr) listener_->on_suspension_ended();
