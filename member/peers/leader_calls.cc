@@ -74,7 +74,9 @@ bool LeaderCalls::has_idle_connection(uint64_t member_id) const {
 // A burst must not open a connection for each call: one TLS handshake can cost more than hundreds of
 // calls. On a fast network a few connections serve it; on a slow one, their number grows as needed.
 bool LeaderCalls::may_attempt() const {
-  if (attempts_ >= max_attempts_) return false;
+  size_t total = 0;
+  for (const auto& [id, calls] : in_flight_) total += calls.attempts;
+  if (total >= max_attempts_) return false;
   const uint64_t leader = progress_.leader;
   const auto found = in_flight_.find(leader);
   if (found == in_flight_.end() || has_idle_connection(leader)) return true;
@@ -103,13 +105,11 @@ void LeaderCalls::attempt(Call& call) {
   // A leader that hangs is soon not the leader any more.
   options.timeout_ms = std::min(call.deadline_ms - now, kAttemptMs);
   call.question.to = {cluster_.id(), leader, cluster_.history_claim(leader)};
-  ++attempts_;
   const bool dials = !has_idle_connection(leader);
   ++in_flight_[leader].attempts;
   if (dials) ++in_flight_[leader].dials;
   auto on_fetched = [this, &call, leader, dials,
                      began_us = executor_.now_us()](Result<transport::Fetched> fetched) {
-    --attempts_;
     if (dials) --in_flight_.at(leader).dials;
     if (--in_flight_.at(leader).attempts == 0) in_flight_.erase(leader);
     if (fetched.ok() && !dials) note_exchange(executor_.now_us() - began_us);

@@ -52,7 +52,6 @@ class LeaderCalls {
   Calls calls_;
   // Each attempt takes a descriptor here and at the leader, out of the range for peers.
   const size_t max_attempts_;
-  size_t attempts_ = 0;
   struct InFlight {
     size_t attempts = 0;
     size_t dials = 0;  // attempts that had to open a connection
