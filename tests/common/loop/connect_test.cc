@@ -149,12 +149,14 @@ TEST(Connect, TheTimeLimitHolds) {
   const uint64_t start_us = loop.now_us();
   auto attempt = connect(loop, {silent.address(), silent.address(), silent.address()}, 150,
                          [&](Result<UniqueFd> fd) { result = std::move(fd); });
+  // Timers fire in the order of their deadlines, however late the loop is.
+  env::Timer second_limit(
+      loop, [&] { EXPECT_TRUE(result.has_value()) << "the limit is for all addresses together"; });
+  second_limit.arm(300);
   ASSERT_TRUE(run_until(loop, [&] { return result.has_value(); }));
   ASSERT_FALSE(result->ok());
   EXPECT_EQ(result->status(), unavailable("i/o timeout"));
-  const uint64_t took_ms = (loop.now_us() - start_us) / 1'000;
-  EXPECT_GE(took_ms, 145u);
-  EXPECT_LT(took_ms, 1'900u) << "the limit is for all addresses together";
+  EXPECT_GE(loop.now_us() - start_us, 145'000U);
 }
 
 TEST(Connect, DestroyingGivesUp) {
