@@ -26,7 +26,7 @@ void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std:
   if (!members.check_account()) lacking.insert("the members to accept --user" + suffix);
   const auto mirrors = route.mirrors.list();
   for (const auto& mirror : *mirrors) {
-    if (mirror->by_use() || mirror->serving(/*named=*/true)) continue;
+    if (mirror->automatic() || mirror->serving(/*authenticated=*/true)) continue;
     const std::string name = "mirror \"" + mirror->prefix() + '"' + suffix;
     lacking.insert(name);
     if (route.mirror_copies && mirror->condition().contents != mirror::Contents::kSaved) {

@@ -68,7 +68,7 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
                             const auto list = mirrors.list();
                             return double(std::count_if(
                                 list->begin(), list->end(),
-                                [](const auto& mirror) { return mirror->by_use(); }));
+                                [](const auto& mirror) { return mirror->automatic(); }));
                           });
   // By name only those of the configuration: the others have the names that clients ask for.
   const auto configured = mirrors.list();
@@ -79,7 +79,7 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
         [mirror] { return double(mirror->store.revision()); }, labels);
     registry.computed_gauge(
         "gatehouse_proxy_cache_serving", "Whether a mirror answers reads (1) or members do (0).",
-        [mirror] { return mirror->serving(/*named=*/true) ? 1.0 : 0.0; }, labels);
+        [mirror] { return mirror->serving(/*authenticated=*/true) ? 1.0 : 0.0; }, labels);
   }
 }
 
@@ -208,7 +208,7 @@ void Route::show() {
     }
   });
   add(kWatchersPage, [this](debug::Part& part) { from_mirrors_.watch.tell(part); });
-  if (keeper_) add(kMirrorsPage, [this](debug::Part& part) { keeper_->tell(part); });
+  if (keeper_) add(kMirrorsPage, [this](debug::Part& part) { keeper_->describe(part); });
 }
 
 void Route::end_waiting_calls() {

@@ -106,7 +106,7 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
 mirror::MirrorsOptions mirrors_options(const Destination& destination) {
   mirror::MirrorsOptions mirrors{.max_bytes = destination.mirror_max_bytes,
                                  .max_stale_ms = ms(destination.max_stale),
-                                 .by_use = destination.mirror_by_use,
+                                 .automatic = destination.mirror_by_use,
                                  .idle_ms = ms(destination.mirror_idle_timeout),
                                  .borrow_for_watches = destination.mirror_borrow_for_watches,
                                  .saved = !destination.mirror_dir.empty()};

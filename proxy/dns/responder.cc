@@ -19,7 +19,7 @@ mirror::MirrorList::Items mirrors_of(const mirror::Mirrors& mirrors, const Zones
   const std::string end = prefix_end(begin);
   const auto list = mirrors.list();
   for (const auto& mirror : *list) {
-    if (!mirror->by_use() && mirror->range().covers({begin, end})) {
+    if (!mirror->automatic() && mirror->range().covers({begin, end})) {
       found.insert(found.begin(), mirror);
     }
   }

@@ -20,7 +20,7 @@ State Condition::state() const {
 }
 
 bool Condition::valid() const {
-  const bool has_audience = audience >= Audience::kAuthorized;
+  const bool has_audience = audience >= Audience::kGuarded;
   return listed() || (stalled() && has_audience == (contents == Contents::kSaved));
 }
 

@@ -1,5 +1,6 @@
-// Condition: the state of a mirror, as three independent values. Mirror::set_condition() is the only
-// function that changes them, and decide() (decision.h) says what they mean for a request. Pure.
+// Condition: the state of a mirror, as three independent values. decide() (decision.h) says what they
+// mean for a request. The feed and the keeper change them with Mirror::set_condition(). Any loop can
+// also lower one with Mirror::doubt() or suspect(), until the feed has disproved that. Pure.
 #pragma once
 
 #include <cstdint>
@@ -19,10 +20,10 @@ enum class Contents : uint8_t {
 
 // Who may be served.
 enum class Audience : uint8_t {
-  kUnknown,     // nobody, until a member has answered the first check
-  kDenied,      // nobody: the proxy may not read the range, or authentication may just have begun
-  kAuthorized,  // clients that a member authorizes (services/authorizer.h), and public DNS
-  kAnyone,      // the cluster has no authentication
+  kUnknown,  // nobody, until a member has answered the first check
+  kDenied,   // nobody: the proxy may not read the range, or authentication may just have begun
+  kGuarded,  // clients that a member authorizes (services/authorizer.h), and public DNS
+  kAnyone,   // the cluster has no authentication
 };
 
 // What feeds the store.
@@ -57,7 +58,7 @@ struct alignas(4) Condition {
   bool stalled() const { return supply == Supply::kList || supply == Supply::kRefused; }
   bool serves(bool authenticated) const {
     return listed() &&
-           (audience == Audience::kAnyone || (authenticated && audience == Audience::kAuthorized));
+           (audience == Audience::kAnyone || (authenticated && audience == Audience::kGuarded));
   }
   State state() const;
   // The invariants: only listed contents have a watch, and only contents have an audience.

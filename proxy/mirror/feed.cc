@@ -103,7 +103,7 @@ void Feed::ask_version() {
         if (etcd::errors::kPermissionDenied.matches(result.status) && mirror_.version() == 0) {
           mirror_.set_version(etcd::version_number("3.6.0"));
         }
-        if (mirror_.by_use() && (guarded_ || cleared_revision_ != 0)) open_or_deny();
+        if (mirror_.automatic() && (guarded_ || cleared_revision_ != 0)) open_or_deny();
       });
 }
 
@@ -136,15 +136,15 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   if (!copy_ || !mirrors_.serves_dns(mirror_)) {
     stop_serving_from_disk();
   } else if (mirror_.condition().contents == Contents::kSaved) {
-    set(Audience::kAuthorized);  // other clients now read from the members
+    set(Audience::kGuarded);  // other clients now read from the members
   }
   // An automatic mirror is not read to its end only to find that it is too large.
-  return !too_large(mirror_.by_use() ? bytes + to_come : bytes);
+  return !too_large(mirror_.automatic() ? bytes + to_come : bytes);
 }
 
 void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   // Automatic mirrors come and go on a healthy proxy, and have a counter of their own.
-  if (!mirror_.by_use() || mirror_.store.revision() != 0) metrics_.reloads.add();
+  if (!mirror_.automatic() || mirror_.store.revision() != 0) metrics_.reloads.add();
   const size_t count = keys.size();
   // Until the check below says who may read this.
   if (signed_in(upstream_) || mirror_.borrowed()) mirror_.suspect();
@@ -180,7 +180,7 @@ void Feed::on_list_failed(const Status& why) {
   const Status error(why.code(), why.message());  // `why` belongs to the listing
   const bool replaceable = listing_->caller().refused != nullptr;
   listing_.reset();
-  if (is_denial(error) && mirror_.by_use()) {
+  if (is_denial(error) && mirror_.automatic()) {
     const bool borrows = mirrors_.may_borrow(mirror_.origin());
     if (borrows && replaceable) return list();  // with the next credentials
     if (!borrows || !etcd::is_token_error(error.message())) set(Audience::kDenied);
@@ -190,7 +190,7 @@ void Feed::on_list_failed(const Status& why) {
     copy_.reset();
     cancel_unverified_watchers();
     set({listed() ? Contents::kProven : Contents::kNone, Audience::kDenied, Supply::kRefused});
-    tell_denial(error);
+    log_denial(error);
   }
   pause(error.message());
 }
@@ -210,20 +210,20 @@ void Feed::on_silence() {
   const bool heard = mirror_.cluster_id() != 0 || mirror_.version() != 0;
   if (heard && !mirrors_.serves_dns(mirror_)) return;
   answer_from_disk();
-  if (heard && mirror_.condition().contents == Contents::kSaved) set(Audience::kAuthorized);
+  if (heard && mirror_.condition().contents == Contents::kSaved) set(Audience::kGuarded);
 }
 
 void Feed::answer_from_disk() {
   if (!copy_ || mirror_.state() == State::kFromDisk) return;
   if (mirror_.state() == State::kDnsOnly)
-    return set(copy_->dns_only ? Audience::kAuthorized : Audience::kAnyone);
+    return set(copy_->dns_only ? Audience::kGuarded : Audience::kAnyone);
   if (mirror_.cluster_id() == 0) {
     mirror_.set_identity(copy_->cluster_id, copy_->member_id, copy_->raft_term);
   }
   if (mirror_.version() == 0) mirror_.set_version(copy_->version);
   mirror_.store.reset(copy_->tree, copy_->revision);
   mirror_.set_fresh(copy_fresh_ms_);
-  set({Contents::kSaved, copy_->dns_only ? Audience::kAuthorized : Audience::kAnyone});
+  set({Contents::kSaved, copy_->dns_only ? Audience::kGuarded : Audience::kAnyone});
   const auto age = static_cast<int64_t>(executor_.now_ms()) - copy_fresh_ms_;
   LOG_WARN(upstream_.logger(), "no member is reachable; serving serializable reads from disk",
            {"prefix", mirror_.prefix()}, {"revision", copy_->revision},
@@ -248,7 +248,7 @@ void Feed::drop_copy(std::string_view why) {
 bool Feed::too_large(size_t bytes) {
   const size_t room = std::min(max_list_bytes_, mirrors_.room_for(mirror_));
   if (bytes <= room) return false;
-  if (!mirror_.by_use()) {
+  if (!mirror_.automatic()) {
     LOG_WARN(upstream_.logger(), "mirror dropped: over --mirror-max-bytes",
              {"prefix", mirror_.prefix()}, {"limit", room});
   }
@@ -260,11 +260,11 @@ bool Feed::too_large(size_t bytes) {
   copy_.reset();
   // After a failed attempt, the ordinary changes of a fleet must not cause one list after another.
   const bool eager = mirror_.condition().contents != Contents::kTooLarge;
-  if (mirror_.by_use()) max_list_bytes_ = std::max(max_list_bytes_, bytes);
+  if (mirror_.automatic()) max_list_bytes_ = std::max(max_list_bytes_, bytes);
   set({Contents::kTooLarge, Audience::kUnknown,
-       mirror_.by_use() ? Supply::kRefused : Supply::kList});
+       mirror_.automatic() ? Supply::kRefused : Supply::kList});
   mirror_.store.reset(Tree(), 0);
-  if (!mirror_.by_use()) {
+  if (!mirror_.automatic()) {
     pause_timer_.arm(kTooLargePauseMs);
     shrink_poll_ = std::make_unique<ShrinkPoll>(
         upstream_, mirror_.own_caller(), mirror_.range(), eager,
@@ -275,9 +275,9 @@ bool Feed::too_large(size_t bytes) {
 }
 
 void Feed::pause(std::string_view why) {
-  const bool hurry = verifier_ && mirror_.by_use() && mirror_.watchers() > 0;
+  const bool hurry = verifier_ && mirror_.automatic() && mirror_.watchers() > 0;
   pause_ms_ = std::clamp(pause_ms_ * 2, kFirstPauseMs, hurry ? kWatchersPauseMs : kLongestPauseMs);
-  if (!denial_told_) {
+  if (!denial_logged_) {
     LOG_WARN_LIMITED(upstream_.logger(), "mirror is not fed, trying again",
                      {"prefix", mirror_.prefix()}, {"error", why});
   }
@@ -319,7 +319,7 @@ void Feed::on_wake() {
 // Without a history ID, the proxy's account could read a restored cluster's keys for watchers that
 // this cluster has not authorized.
 bool Feed::resumes_unproven() const {
-  return mirror_.by_use() && (proven_history_ != 0 || !signed_in(upstream_));
+  return mirror_.automatic() && (proven_history_ != 0 || !signed_in(upstream_));
 }
 
 // The watch may have a backlog of events from the history that is in question.
@@ -352,7 +352,7 @@ void Feed::reload(bool replaced) {
 }
 
 void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
-  if (mirror_.by_use() && !replaced) {
+  if (mirror_.automatic() && !replaced) {
     mirror_.retire(Retired::kHistory);
     return stop();
   }
@@ -410,7 +410,7 @@ void Feed::watch_as(const Caller& caller) {
                                .history_id = proven_history_};
   if (resumes_unproven()) request.max_connection = upstream_.last_connection();
   watch_connection_ = proven_history_ == 0 ? request.max_connection : 0;
-  if (mirror_.by_use()) {
+  if (mirror_.automatic()) {
     // A watched prefix can have many events, and neither it nor a configured mirror, such as that
     // of DNS, should wait for those of another.
     request.shared = mirror_.extent().one_key || mirror_.origin() == Origin::kReads;
@@ -466,7 +466,7 @@ void Feed::on_part(std::string_view bytes, size_t remaining) {
 void Feed::count_received(size_t bytes) {
   const uint64_t before = mirror_.received_bytes();
   mirror_.count_received(bytes);
-  if (mirror_.by_use() && (before + bytes) / kSmallBytes != before / kSmallBytes) {
+  if (mirror_.automatic() && (before + bytes) / kSmallBytes != before / kSmallBytes) {
     mirrors_.demand.keeper.ring();
   }
 }
@@ -550,7 +550,7 @@ void Feed::publish(const FeedResponse& response) {
     mirror_.confirm(confirmed_revision_, confirmed_ms_);
     confirmed_revision_ = 0;
   }
-  mirror_.tell();
+  mirror_.notify();
 }
 
 // During an upgrade, ask_version() may have reached a newer member. Those that refuse their status

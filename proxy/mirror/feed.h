@@ -62,7 +62,7 @@ class Feed final : private rpc::ClientHandler,
   static constexpr uint64_t kWatchersPauseMs = 100;  // of an automatic mirror with watchers
   static constexpr uint64_t kCheckMs = 1000;
   static constexpr uint64_t kRestingCheckMs = 10'000;
-  static constexpr uint32_t kNamelessEvery = 10;  // checks, whether authentication is off again
+  static constexpr uint32_t kAnonymousEvery = 10;  // checks, whether authentication is off again
   static constexpr uint64_t kTooLargePauseMs = 300'000;
   // As long as readers wait a progress request goes out at once, the next when the one before was
   // answered with news, or this long after it.
@@ -141,7 +141,7 @@ class Feed final : private rpc::ClientHandler,
   void check_without_credentials();
   // The one that this feed takes part in; null if it asks alone.
   RevisionCheck* shared_check() const;
-  void ask_revision(bool named);  // for this range alone
+  void ask_revision(bool authenticated);  // for this range alone
   // RevisionCheck::Listener
   void on_asking(const RevisionCheck& check) override;
   void on_answer(const RevisionCheck& check, const rpc::CallResult& result,
@@ -149,8 +149,8 @@ class Feed final : private rpc::ClientHandler,
   int64_t oldest_shown() const override;
   void on_compacted(int64_t revision) override { mirror_.store.compact(revision); }
   void note_question();
-  void on_checked(bool named, const rpc::CallResult& result, std::string_view response);
-  void on_check_failed(bool named, const Status& why);
+  void on_checked(bool authenticated, const rpc::CallResult& result, std::string_view response);
+  void on_check_failed(bool authenticated, const Status& why);
   // Whether the member that feeds the watch reports progress reliably. Updates the version.
   bool judge_progress();
   void ask_progress();
@@ -163,7 +163,7 @@ class Feed final : private rpc::ClientHandler,
   void drop_copy(std::string_view why);
   // Serving, guarded or denied, as the last answers say.
   void open_or_deny();
-  void tell_denial(const Status& why);
+  void log_denial(const Status& why);
 
   Mirror& mirror_;
   FeedContext& context_;
@@ -209,12 +209,12 @@ class Feed final : private rpc::ClientHandler,
   uint64_t asked_ms_ = 0;
   Position asked_position_;
   uint64_t asked_suspicions_ = 0;
-  // Of the last question without a name that was answered, when it was asked.
+  // When the last anonymous check that succeeded was sent.
   uint64_t cleared_ms_ = 0;
   int64_t cleared_revision_ = 0;  // in its answer
   bool guarded_ = false;          // the checks need credentials
-  uint32_t named_checks_ = 0;
-  bool denial_told_ = false;  // in the log
+  uint32_t authenticated_checks_ = 0;
+  bool denial_logged_ = false;  // in the log
   // Told by the last check; fresh once the mirror has got there.
   int64_t confirmed_revision_ = 0;
   uint64_t confirmed_ms_ = 0;

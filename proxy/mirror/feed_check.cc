@@ -17,7 +17,7 @@ void Feed::end_check() {
 
 RevisionCheck* Feed::shared_check() const {
   if (!guarded_) return &context_.anonymous_check;
-  return mirror_.by_use() ? &context_.authenticated_check : nullptr;
+  return mirror_.automatic() ? &context_.authenticated_check : nullptr;
 }
 
 bool Feed::must_stop() const {
@@ -37,7 +37,8 @@ void Feed::check() {
   }
   RevisionCheck* const shared = shared_check();
   if (shared == nullptr) {
-    return ask_revision(++named_checks_ % kNamelessEvery != 0 || !needs_anonymous_access());
+    return ask_revision(++authenticated_checks_ % kAnonymousEvery != 0 ||
+                        !needs_anonymous_access());
   }
   std::optional<Caller> caller = guarded_ ? mirrors_.prober(mirror_, executor_.now_ms()) : Caller();
   if (!caller) return check_without_credentials();
@@ -64,7 +65,7 @@ bool Feed::can_skip_check() {
   }
   // Without authentication, only the check would show that it has been enabled.
   const bool steady =
-      mirror_.condition() == Condition{Contents::kProven, Audience::kAuthorized, Supply::kWatch};
+      mirror_.condition() == Condition{Contents::kProven, Audience::kGuarded, Supply::kWatch};
   return steady && now >= in_use_until_ms_ &&
          static_cast<int64_t>(now) - mirror_.fresh_ms() < static_cast<int64_t>(kRestingCheckMs);
 }
@@ -78,7 +79,7 @@ void Feed::check_without_credentials() {
 }
 
 void Feed::on_asking(const RevisionCheck& check) {
-  const bool stopped = mirror_.by_use() && mirror_.unusable();
+  const bool stopped = mirror_.automatic() && mirror_.unusable();
   if (!listed() || question_ || stopped || &check != shared_check()) return;
   awaited_check_ = &check;
   check_timer_.cancel();
@@ -89,7 +90,7 @@ void Feed::on_answer(const RevisionCheck& check, const rpc::CallResult& result,
                      std::string_view response) {
   if (awaited_check_ != &check) return;
   awaited_check_ = nullptr;
-  on_checked(/*named=*/&check == &context_.authenticated_check, result, response);
+  on_checked(/*authenticated=*/&check == &context_.authenticated_check, result, response);
 }
 
 void Feed::note_question() {
@@ -99,33 +100,33 @@ void Feed::note_question() {
   mirror_.mark_revisions();
 }
 
-void Feed::ask_revision(bool named) {
+void Feed::ask_revision(bool authenticated) {
   awaited_check_ = nullptr;
   note_question();
   Caller caller = mirror_.own_caller();
-  caller.own = named;
+  caller.own = authenticated;
   question_ = std::make_unique<RevisionQuestion>(
       upstream_, std::move(caller), oldest_shown(),
       [this](int64_t revision) { on_compacted(revision); },
-      [this, named](const rpc::CallResult& result, std::string_view response) {
+      [this, authenticated](const rpc::CallResult& result, std::string_view response) {
         const std::unique_ptr<RevisionQuestion> done = std::move(question_);
-        on_checked(named, result, response);
+        on_checked(authenticated, result, response);
       });
 }
 
 int64_t Feed::oldest_shown() const { return listed() ? mirror_.store.horizon() : 0; }
 
-void Feed::on_check_failed(bool named, const Status& why) {
+void Feed::on_check_failed(bool authenticated, const Status& why) {
   const bool denied = is_denial(why);
   const bool has_account = upstream_.options().account != nullptr;
-  const bool ask_with_account = denied && !named && has_account && !mirror_.by_use();
+  const bool ask_with_account = denied && !authenticated && has_account && !mirror_.automatic();
   if (denied) mirror_.suspect();
-  if (denied && mirror_.by_use()) {
+  if (denied && mirror_.automatic()) {
     guarded_ = true;
     if (!has_account) mirror_.own_caller().note_refusal();
   } else if (denied && !ask_with_account) {
     guarded_ = false;
-    tell_denial(why);
+    log_denial(why);
     if (!mirror_.condition().watched()) set(Supply::kRefused);
   }
   open_or_deny();
@@ -133,11 +134,12 @@ void Feed::on_check_failed(bool named, const Status& why) {
   check_timer_.arm(kCheckMs);
 }
 
-void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_view response) {
+void Feed::on_checked(bool authenticated, const rpc::CallResult& result,
+                      std::string_view response) {
   if (held_) wake_->ring();
   if (must_stop()) return stop();
-  if (!result.status.ok()) return on_check_failed(named, result.status);
-  if (mirror_.by_use() && mirror_.version() == 0 && !version_call_) ask_version();
+  if (!result.status.ok()) return on_check_failed(authenticated, result.status);
+  if (mirror_.automatic() && mirror_.version() == 0 && !version_call_) ask_version();
   if (verifier_ && asked_position_.contradicted_by(response)) return reload(/*replaced=*/true);
   check_timer_.arm(kCheckMs);
   const etcd::ResponseHeader header = header_of(response);
@@ -145,14 +147,14 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
   learn(header);
   mirror_.note_quorum(executor_.now_ms());
   mirror_.settle_revisions(revision);
-  guarded_ = named || mirror_.borrowed();
-  denial_told_ = false;
+  guarded_ = authenticated || mirror_.borrowed();
+  denial_logged_ = false;
   mirror_.set_round_trip(executor_.now_ms() - asked_ms_);
   if (mirror_.condition().supply == Supply::kRefused) {
     set(verifier_ ? Supply::kInterrupted : Supply::kList);
   }
   clock_.update();
-  if (!named) {
+  if (!authenticated) {
     mirror_.clear_suspicions(asked_suspicions_);
     cleared_ms_ = asked_ms_;
     cleared_revision_ = revision;
@@ -169,13 +171,13 @@ void Feed::on_checked(bool named, const rpc::CallResult& result, std::string_vie
 
 void Feed::open_or_deny() {
   // An automatic mirror has to be as good as a member, so it must be able to reach any revision.
-  if (!listed() || (mirror_.by_use() && !mirror_.can_reach())) return;
+  if (!listed() || (mirror_.automatic() && !mirror_.can_reach())) return;
   if (!mirror_.borrowed() && !mirror_.suspected()) return set(Audience::kAnyone);
-  set(guarded_ ? Audience::kAuthorized : Audience::kDenied);
+  set(guarded_ ? Audience::kGuarded : Audience::kDenied);
 }
 
-void Feed::tell_denial(const Status& why) {
-  if (std::exchange(denial_told_, true)) return;
+void Feed::log_denial(const Status& why) {
+  if (std::exchange(denial_logged_, true)) return;
   LOG_WARN(upstream_.logger(),
            "the members do not let the proxy read the range of a mirror: reads of it go to them",
            {"prefix", mirror_.prefix()}, {"error", why.message()},

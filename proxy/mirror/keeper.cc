@@ -29,7 +29,7 @@ Origin origin_of(const Demand::Candidate& candidate) {
   return candidate.watched ? Origin::kWatchers : Origin::kReads;
 }
 
-bool is_loading(const Mirror& mirror) { return mirror.by_use() && mirror.store.revision() == 0; }
+bool is_loading(const Mirror& mirror) { return mirror.automatic() && mirror.store.revision() == 0; }
 
 bool has_bound_watchers(const Mirror& mirror) {
   return mirror.binds_watchers() && mirror.watchers() > 0;
@@ -37,7 +37,7 @@ bool has_bound_watchers(const Mirror& mirror) {
 
 // Why an automatic mirror cannot serve; "" if it can.
 std::string_view failure_of(const Mirror& mirror) {
-  if (!mirror.by_use()) return {};
+  if (!mirror.automatic()) return {};
   if (mirror.state() == State::kTooLarge) return kLarge;
   if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
   if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
@@ -91,7 +91,7 @@ void Keeper::look() {
   timer_.arm(kLookMs);
   for (Kept& kept : kept_) observe(kept);
   make_room_for_dns();
-  if (!mirrors_.options().by_use) return;
+  if (!mirrors_.options().automatic) return;
   mirrors_.demand.next_period();
   mirrors_.demand.loans.expire(executor_.now_ms());
   std::erase_if(resting_, [&](const Resting& one) { return one.until_ms <= executor_.now_ms(); });
@@ -135,7 +135,7 @@ void Keeper::observe(Kept& kept) {
 
 std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   const Mirror& mirror = *kept.mirror;
-  if (!mirror.by_use()) return {};
+  if (!mirror.automatic()) return {};
   if (executor_.now_ms() - kept.used_ms >= mirrors_.options().idle_ms) return kIdle;
   if (has_bound_watchers(mirror)) return {};
   // Watchers save their bytes a moment after the mirror has received them.
@@ -143,10 +143,10 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   // Merging would send its watchers through a member.
   if (mirror.watchers() > 0) return {};
   for (const Kept& other : kept_) {
-    if (&other == &kept || !other.mirror->serving(/*named=*/true) ||
+    if (&other == &kept || !other.mirror->serving(/*authenticated=*/true) ||
         other.mirror->condition().stalled())
       continue;
-    if (mirror.origin() == Origin::kWatchers && other.mirror->by_use()) continue;
+    if (mirror.origin() == Origin::kWatchers && other.mirror->automatic()) continue;
     if (other.mirror->extent().has(mirror.extent())) return kWithin;
   }
   return {};
@@ -158,7 +158,7 @@ void Keeper::make_room_for_dns() {
   while (true) {
     const Kept* largest = nullptr;
     for (const Kept& kept : kept_) {
-      if (kept.mirror->by_use() || mirrors_.serves_dns(*kept.mirror)) continue;
+      if (kept.mirror->automatic() || mirrors_.serves_dns(*kept.mirror)) continue;
       if (largest == nullptr || kept.mirror->store.bytes() > largest->mirror->store.bytes()) {
         largest = &kept;
       }
@@ -177,12 +177,12 @@ void Keeper::make_room() {
                        kept.reads + static_cast<double>(kept.mirror->watchers()));
     };
     for (size_t i = 0; i < kept_.size(); ++i) {
-      if (!kept_[i].mirror->by_use()) continue;
+      if (!kept_[i].mirror->automatic()) continue;
       if (count++ == 0 || use(kept_[i]) <= use(kept_[least])) least = i;  // of equals, the newest
       bytes += kept_[i].mirror->store.bytes();
     }
     if (count == 0) return;
-    if (count <= kMaxByUse && bytes <= mirrors_.room_for(*kept_[least].mirror)) return;
+    if (count <= kMaxAutomatic && bytes <= mirrors_.room_for(*kept_[least].mirror)) return;
     drop(least, kNoRoom);
   }
 }
@@ -210,7 +210,7 @@ bool Keeper::settle(const Demand::Candidate& candidate) {
 
 bool Keeper::has_place(const Demand::Candidate& candidate) const {
   if (candidate.busy_count > 0) return true;
-  if (automatic_mirrors() >= kMaxByUse - kReservedForBusy) return false;
+  if (automatic_mirrors() >= kMaxAutomatic - kReservedForBusy) return false;
   if (!candidate.extent.one_key) return true;
   const std::string_view directory = directory_of({candidate.extent.prefix, {}});
   const auto siblings = std::ranges::count_if(kept_, [&](const Kept& kept) {
@@ -224,7 +224,7 @@ const Mirror* Keeper::mirror_of(const Demand::Candidate& candidate) const {
   for (const Kept& kept : kept_) {
     const Mirror& mirror = *kept.mirror;
     if (!mirror.extent().has(candidate.extent) || mirror.unusable()) continue;
-    if (!candidate.watched || !mirror.by_use() || mirror.extent() == candidate.extent)
+    if (!candidate.watched || !mirror.automatic() || mirror.extent() == candidate.extent)
       return &mirror;
   }
   return nullptr;
@@ -262,7 +262,7 @@ bool Keeper::can_load(const Mirror& mirror, size_t max_list_bytes) const {
 void Keeper::report_obstacles() {
   Demand::Obstacles obstacles;
   for (const Resting& one : resting_) obstacles.by_prefix[one.extent.prefix] = one.reason;
-  if (automatic_mirrors() >= kMaxByUse - kReservedForBusy) obstacles.general = Forwarded::kRoom;
+  if (automatic_mirrors() >= kMaxAutomatic - kReservedForBusy) obstacles.general = Forwarded::kRoom;
   if (executor_.now_ms() < old_until_ms_) obstacles.general = Forwarded::kOld;
   mirrors_.demand.set_obstacles(std::move(obstacles));
 }
@@ -287,19 +287,19 @@ void Keeper::drop(size_t at, std::string_view reason) {
   }
 }
 
-void Keeper::tell(debug::Part& part) const {
+void Keeper::describe(debug::Part& part) const {
   const uint64_t now = executor_.now_ms();
   const auto ago = [now](uint64_t then) { return now - std::min(now, then); };
   for (const Kept& kept : kept_) {
     if (!part.item()) continue;
     const Mirror& mirror = *kept.mirror;
-    if (mirror.by_use()) {
+    if (mirror.automatic()) {
       part.add_key(mirror.extent().one_key ? "key" : "prefix", mirror.prefix());
     } else {
       part.add("prefix", mirror.prefix());  // configured, and a label of the metrics
     }
     const Condition condition = mirror.condition();
-    const bool stopped = mirror.by_use() && condition.supply == Supply::kRefused;
+    const bool stopped = mirror.automatic() && condition.supply == Supply::kRefused;
     const char* const credentials = mirror.borrowed() ? "client" : "proxy";
     part.add("state", state_name(condition.state()))
         .add("made_for", origin_name(mirror.origin()))

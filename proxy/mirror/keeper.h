@@ -36,7 +36,7 @@ namespace gatehouse::mirror {
 class Keeper {
  public:
   static constexpr uint64_t kLookMs = 1000;
-  static constexpr size_t kMaxByUse = 256;
+  static constexpr size_t kMaxAutomatic = 256;
   static constexpr size_t kReservedForBusy = 32;  // of those; a repetition evicts nothing
   static constexpr size_t kMaxLoading = 16;
   static constexpr size_t kMaxKeysApart = 64;  // of one directory
@@ -48,7 +48,7 @@ class Keeper {
   ~Keeper();
 
   // An item for each mirror, and for what passes through though it is read often.
-  void tell(debug::Part& part) const;
+  void describe(debug::Part& part) const;
 
  private:
   struct Kept {

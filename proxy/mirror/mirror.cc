@@ -25,7 +25,7 @@ Mirror::Mirror(Extent extent, Origin origin)
       origin_(origin),
       key_(whole() ? std::string(1, '\0') : extent_.prefix),
       end_(extent_.one_key ? std::string() : prefix_end(extent_.prefix)),
-      own_refused_(by_use() ? std::make_shared<std::atomic<bool>>(false) : nullptr) {}
+      own_refused_(automatic() ? std::make_shared<std::atomic<bool>>(false) : nullptr) {}
 
 Condition Mirror::condition() const {
   Condition now = condition_.load();
@@ -40,7 +40,7 @@ Condition Mirror::condition() const {
 void Mirror::set_condition(Condition next, uint64_t now_ms) {
   const Condition before = condition_.load();
   CHECK(next.valid());
-  if (by_use()) {
+  if (automatic()) {
     CHECK(next.contents != Contents::kSaved);
     CHECK(before.supply != Supply::kRefused || next.supply == Supply::kRefused);
   } else {
@@ -52,22 +52,22 @@ void Mirror::set_condition(Condition next, uint64_t now_ms) {
     cut_off_since_ms_.store(now_ms);
   }
   condition_.store(next);
-  if (next != before) tell();
+  if (next != before) notify();
 }
 
 bool Mirror::unusable() const {
   const Condition now = condition();
   if (now.contents == Contents::kTooLarge) return true;
-  return by_use() ? now.supply == Supply::kRefused : now.audience == Audience::kDenied;
+  return automatic() ? now.supply == Supply::kRefused : now.audience == Audience::kDenied;
 }
 
 void Mirror::suspect() {
   ++suspicions_;
-  if (condition_.load().audience == Audience::kAnyone) tell();
+  if (condition_.load().audience == Audience::kAnyone) notify();
 }
 
 void Mirror::clear_suspicions(uint64_t suspicions) {
-  if (cleared_suspicions_.exchange(suspicions) != suspicions) tell();
+  if (cleared_suspicions_.exchange(suspicions) != suspicions) notify();
 }
 
 void Mirror::doubt() {
@@ -76,13 +76,13 @@ void Mirror::doubt() {
 }
 
 void Mirror::note_quorum(uint64_t now_ms) {
-  if (!verified()) raise(disputed_until_ms_, now_ms + kTellMs);
+  if (!verified()) raise(disputed_until_ms_, now_ms + kDeliveryMs);
 }
 
 void Mirror::set_verified(uint64_t doubts) {
   verified_doubts_.store(doubts);
   if (verified()) disputed_until_ms_.store(0);
-  tell();
+  notify();
 }
 
 void Mirror::mark_revisions() {
@@ -113,7 +113,8 @@ int64_t Mirror::written(uint64_t now_ms) const {
 
 void Mirror::confirm(int64_t revision, uint64_t asked_ms) {
   // What is from disk may be of another cluster, whose revisions say nothing about this one.
-  if (serving(/*named=*/true) && has(revision)) raise(fresh_ms_, static_cast<int64_t>(asked_ms));
+  if (serving(/*authenticated=*/true) && has(revision))
+    raise(fresh_ms_, static_cast<int64_t>(asked_ms));
 }
 
 void Mirror::want(int64_t revision) {
@@ -185,7 +186,7 @@ Mirror* MirrorList::find(const KeyRange& range) const {
   for (size_t at = last_before(range.key); at != 0; at = outer_[at - 1]) {
     Mirror& mirror = *mirrors_[at - 1];
     if (!mirror.range().covers(range)) continue;
-    if (mirror.serving(/*named=*/true)) return &mirror;
+    if (mirror.serving(/*authenticated=*/true)) return &mirror;
     if (found == nullptr ||
         (mirror.state() == State::kFromDisk && found->state() == State::kLoading)) {
       found = &mirror;
@@ -235,14 +236,14 @@ void Mirrors::publish(MirrorList::Items mirrors) {
 
 void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t bytes, Mirror* found,
                              const rpc::Metadata& metadata, uint64_t now_ms) {
-  if (!options_.by_use) return;
-  if (found != nullptr && found->by_use()) {
+  if (!options_.automatic) return;
+  if (found != nullptr && found->automatic()) {
     const bool authentication_is_off =
         found->state() == State::kGuarded && credentials_in(metadata).empty();
     if (found->condition().supply == Supply::kRefused || authentication_is_off) {
       found->retire(Retired::kCredentials);
       demand.keeper.ring();
-    } else if (found->serving(/*named=*/true) &&
+    } else if (found->serving(/*authenticated=*/true) &&
                (use != Demand::Use::kWatch || takes_watcher(*found, range, /*filtered=*/false))) {
       return demand.loans.lend(metadata, range, now_ms);
     }
@@ -255,7 +256,7 @@ void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t byte
 bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const {
   if (mirror.condition().supply == Supply::kRefused) return false;
   if (mirror.borrowed() && !may_borrow(Origin::kWatchers)) return false;
-  return !mirror.by_use() || (!filtered && watched.covers(mirror.range()));
+  return !mirror.automatic() || (!filtered && watched.covers(mirror.range()));
 }
 
 std::optional<Caller> Mirrors::lister(const Mirror& mirror, uint64_t now_ms) const {
@@ -280,7 +281,7 @@ size_t Mirrors::room_for(const Mirror& mirror) const {
     if (other.get() != &mirror) taken += other->store.bytes();
   }
   const size_t left = options_.max_bytes - std::min(options_.max_bytes, taken);
-  return mirror.by_use() ? std::min(left, options_.max_bytes / kPartByUse) : left;
+  return mirror.automatic() ? std::min(left, options_.max_bytes / kAutomaticShare) : left;
 }
 
 void Mirrors::suspect() {

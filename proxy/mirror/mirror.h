@@ -40,7 +40,7 @@ enum class Retired : uint8_t { kNo, kCredentials, kHistory };
 class Mirror {
  public:
   // How long the members may take to deliver an event, and a sign of a quorum counts.
-  static constexpr uint64_t kTellMs = 3000;
+  static constexpr uint64_t kDeliveryMs = 3000;
 
   explicit Mirror(Extent extent, Origin origin = Origin::kConfigured);
 
@@ -49,7 +49,7 @@ class Mirror {
   KeyRange range() const { return {key_, end_}; }
   bool whole() const { return extent_.prefix.empty(); }
   Origin origin() const { return origin_; }
-  bool by_use() const { return origin_ != Origin::kConfigured; }
+  bool automatic() const { return origin_ != Origin::kConfigured; }
 
   // An automatic mirror that the members have denied to the proxy itself. From then on it is fed
   // with clients' credentials (loans.h), and never serves an anonymous client.
@@ -63,10 +63,10 @@ class Mirror {
 
   Condition condition() const;
   State state() const { return condition().state(); }
-  bool serving(bool named = false) const { return condition().serves(named); }
+  bool serving(bool authenticated = false) const { return condition().serves(authenticated); }
   // Watchers outlive their tokens, and then cannot return to a member unnoticed. So with
   // authentication, an automatic mirror stays for them.
-  bool binds_watchers() const { return by_use() && state() == State::kGuarded; }
+  bool binds_watchers() const { return automatic() && state() == State::kGuarded; }
   // It is not expected to serve again, so its keys may get another mirror.
   bool unusable() const;
 
@@ -87,7 +87,7 @@ class Mirror {
   bool has(int64_t revision) const { return verified() && store.revision() >= revision; }
   // The same for its watchers. An automatic mirror's watch is as good as a client's own.
   bool has_events_up_to(int64_t revision) const {
-    return (verified() || (by_use() && condition().watched())) && store.revision() >= revision;
+    return (verified() || (automatic() && condition().watched())) && store.revision() >= revision;
   }
   // A write or a linearizable read has succeeded.
   void note_quorum(uint64_t now_ms);
@@ -140,7 +140,7 @@ class Mirror {
   int64_t written(uint64_t now_ms) const;
   // Such a change is missing, and its event is not overdue yet.
   bool awaits_change(uint64_t now_ms) const {
-    return now_ms < written_ms_.load() + kTellMs && written_.get() > store.revision();
+    return now_ms < written_ms_.load() + kDeliveryMs && written_.get() > store.revision();
   }
 
   // Asks the feed to get to this revision soon, which may take a progress request.
@@ -174,7 +174,7 @@ class Mirror {
   // Whether listed contents are proven follows from set_verified().
   void set_condition(Condition next, uint64_t now_ms);
   // After a publish.
-  void tell() { listeners.ring(); }
+  void notify() { listeners.ring(); }
   // All that was committed at this moment is there. Unlike confirm() it may take back what was said.
   void set_fresh(int64_t ms) { fresh_ms_.store(ms, std::memory_order_release); }
   void set_saved_without_auth(bool open) { saved_without_auth_.store(open); }
@@ -204,7 +204,7 @@ class Mirror {
   const Origin origin_;
   const std::string key_;
   const std::string end_;
-  const std::shared_ptr<std::atomic<bool>> own_refused_;  // null unless by_use()
+  const std::shared_ptr<std::atomic<bool>> own_refused_;  // null unless automatic()
 
   std::atomic<Condition> condition_{Condition()};
   std::atomic<uint64_t> suspicions_{1};
@@ -277,7 +277,7 @@ struct MirrorsOptions {
   std::vector<std::string> prefixes;
   size_t max_bytes = size_t{1} << 30;
   uint64_t max_stale_ms = 0;  // 0: however old
-  bool by_use = false;        // others are made of what is read often
+  bool automatic = false;     // whether repeated requests create others
   uint64_t idle_ms = 300'000;  // how long such a one is kept when nobody uses it
   // Borrowed mirrors take watchers too. One that has to leave after its token has expired loses its
   // stream, which it would have kept at a member.
@@ -290,15 +290,15 @@ struct MirrorsOptions {
 
 class Mirrors {
  public:
-  // Those made by use have this part of max_bytes together, and no more than the others leave.
-  static constexpr size_t kPartByUse = 4;
+  // Automatic mirrors share this fraction of max_bytes, and no more than the others leave.
+  static constexpr size_t kAutomaticShare = 4;
 
   // With a mirror for each prefix.
   explicit Mirrors(const MirrorsOptions& options);
 
   const MirrorsOptions& options() const { return options_; }
   // There are some, or there may be.
-  bool any() const { return options_.by_use || !options_.prefixes.empty(); }
+  bool any() const { return options_.automatic || !options_.prefixes.empty(); }
   // Its mirrors live as long as it does: keep it while using them.
   std::shared_ptr<const MirrorList> list() const;
   // Whether list() would return this one. Takes no lock.
@@ -324,10 +324,10 @@ class Mirrors {
 
   size_t bytes() const;
   bool serves_dns(const Mirror& mirror) const {
-    return !mirror.by_use() && !mirror.whole() && mirror.prefix() == options_.dns_prefix;
+    return !mirror.automatic() && !mirror.whole() && mirror.prefix() == options_.dns_prefix;
   }
-  // How much this one may have: all that the others of the configuration leave; made by use, all
-  // that there is for such. That of DNS may have all of max_bytes.
+  // The bytes that the other configured mirrors leave, which all automatic ones have to share. The
+  // mirror of DNS may have all of max_bytes.
   size_t room_for(const Mirror& mirror) const;
   void suspect();
   void doubt();

@@ -45,7 +45,7 @@ class ProgressClock final : private rpc::ClientHandler {
     if (head.canceled) return stop();
     if (!head.created && !head.events) {
       mirror_.tick();
-      mirror_.tell();
+      mirror_.notify();
     }
     watch_->want_message();
   }

@@ -99,7 +99,7 @@ bool Reader::has_reached(const Waiter& waiter) {
 
 bool Reader::is_hopeless(const Waiter& waiter) {
   const Condition now = waiter.mirror_->condition();
-  if (!waiter.mirror_->by_use() || waiter.for_progress()) return now.stalled();
+  if (!waiter.mirror_->automatic() || waiter.for_progress()) return now.stalled();
   return now.contents != Contents::kProven || now.supply != Supply::kWatch;
 }
 
@@ -338,7 +338,7 @@ void Reader::look_at_times() {
   for (auto it = reaching_.begin(); it != reaching_.end();) {
     Waiter& waiter = **it++;
     // The member that feeds an automatic mirror may have lost its peers.
-    const bool optional = waiter.mirror_->by_use() && !waiter.for_progress();
+    const bool optional = waiter.mirror_->automatic() && !waiter.for_progress();
     const uint64_t patience_ms = optional ? kLookMs + waiter.mirror_->round_trip_ms() : kPatienceMs;
     if (!outage && now < waiter.since_ms_ + patience_ms) continue;
     cancel(waiter);

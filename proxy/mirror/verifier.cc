@@ -116,7 +116,8 @@ void Verifier::schedule_comparison() {
   source_call_.reset();
   mirror_.note_quorum(upstream_.executor().now_ms());
   owner_.on_unproven();
-  const bool awaited = mirror_.by_use() && mirror_.watchers() > 0 && mirror_.condition().stalled();
+  const bool awaited =
+      mirror_.automatic() && mirror_.watchers() > 0 && mirror_.condition().stalled();
   compare_timer_.arm(awaited ? 0 : reload_delay_ms(upstream_.entropy(), mirror_.store));
 }
 

@@ -133,12 +133,12 @@ void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror
   question.key = range.key;
   question.end = range.end;
   question.serializable = serializable;
-  question.automatic = mirror.by_use();
+  question.automatic = mirror.automatic();
   // A wider question can be refused and audited. That is not worth it for the reader of one key in
   // a mirror that others have caused.
   const bool wide =
-      !mirror.by_use() || (!mirror.extent().one_key &&
-                           recent_.has_read_more(question.credentials, mirror.range(), range));
+      !mirror.automatic() || (!mirror.extent().one_key &&
+                              recent_.has_read_more(question.credentials, mirror.range(), range));
   question.cut = wide ? mirror.prefix().size() : kAsWanted;
   if (!serializable || !ask_renewal(question)) ask_next(question);
 }

@@ -64,7 +64,7 @@ class Range : public rpc::ServerHandler,
 
   void on_half_close() override {
     if (!etcd::parse_range_request(request_, query_) || !mirror::answerable(query_) ||
-        !can_answer() || (named() && query_.range().empty())) {
+        !can_answer() || (authenticated() && query_.range().empty())) {
       return forward(Forwarded::kUnsupported);
     }
     mirror_ = reader_.find(query_.range());
@@ -82,7 +82,7 @@ class Range : public rpc::ServerHandler,
     if (query_.serializable) {
       needed_ =
           std::max(reader_.floor_of(gateway::session_of(call_.peer())), mirror_->written(now_ms));
-    } else if (mirror_->by_use()) {
+    } else if (mirror_->automatic()) {
       worth_probe_ =
           bounded_ || rows_exceed(mirror_->store.view()->tree, query_, mirror::kSmallBytes);
     }
@@ -178,9 +178,10 @@ class Range : public rpc::ServerHandler,
     writer_->write();
   }
 
-  bool named() const { return permission_ != Permission::kAnonymous; }
+  bool authenticated() const { return permission_ != Permission::kAnonymous; }
   bool has_contents() const {
-    return mirror_->serving(named()) || (!named() && mirror_->state() == State::kFromDisk);
+    return mirror_->serving(authenticated()) ||
+           (!authenticated() && mirror_->state() == State::kFromDisk);
   }
   bool rested(uint64_t now_ms) const {
     return mirror_->rested_ms() != 0 && now_ms < mirror_->rested_ms() + kOldMs;
@@ -197,26 +198,26 @@ class Range : public rpc::ServerHandler,
          authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
       permission_ = Permission::kGranted;
     }
-    return {
-        .condition = mirror_->condition(),
-        .automatic = mirror_->by_use(),
-        .borrowed = mirror_->borrowed(),
-        .can_reach = mirror_->can_reach(),
-        .rested = rested(now_ms),
-        .unconfirmed = age_ms > kOldMs,
-        .expired = max_stale_ms != 0 && age_ms > max_stale_ms,
-        .member_answers = member_answered_ ? *member_answered_ : reader_.member_answers(),
-        .disputed = mirror_->disputed(now_ms),
-        .request =
-            query_.serializable ? mirror::Request::kSerializable : mirror::Request::kLinearizable,
-        .permission = permission_,
-        .requires_leader = rpc::find(call_.metadata(), "hasleader") == "true",
-        .older = query_.revision > 0 && query_.revision != revision,
-        .worth_probe = worth_probe_,
-        .probed = probed_,
-        .behind = needed_ > revision,
-        .lacks_write = mirror_->awaits_change(now_ms),
-        .may_wait = !wait_failed_ && (cut_off_ms == 0 || now_ms < cut_off_ms + Mirror::kTellMs)};
+    return {.condition = mirror_->condition(),
+            .automatic = mirror_->automatic(),
+            .borrowed = mirror_->borrowed(),
+            .can_reach = mirror_->can_reach(),
+            .rested = rested(now_ms),
+            .unconfirmed = age_ms > kOldMs,
+            .expired = max_stale_ms != 0 && age_ms > max_stale_ms,
+            .member_answers = member_answered_ ? *member_answered_ : reader_.member_answers(),
+            .disputed = mirror_->disputed(now_ms),
+            .request = query_.serializable ? mirror::Request::kSerializable
+                                           : mirror::Request::kLinearizable,
+            .permission = permission_,
+            .requires_leader = rpc::find(call_.metadata(), "hasleader") == "true",
+            .older = query_.revision > 0 && query_.revision != revision,
+            .worth_probe = worth_probe_,
+            .probed = probed_,
+            .behind = needed_ > revision,
+            .lacks_write = mirror_->awaits_change(now_ms),
+            .may_wait =
+                !wait_failed_ && (cut_off_ms == 0 || now_ms < cut_off_ms + Mirror::kDeliveryMs)};
   }
 
   // After each wait, because the mirror may have changed or gone.
@@ -449,7 +450,7 @@ class RangeStream final : public Range {
   // Whether there are streams though the members have none. A mirror that made itself may go again:
   // if it added them, they would come and go.
   static bool adds_streams(const Mirror& mirror) {
-    return !mirror.by_use() && !mirror.members_stream();
+    return !mirror.automatic() && !mirror.members_stream();
   }
 
   void answer_from(const mirror::Tree& tree, int64_t revision) override {

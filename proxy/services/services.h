@@ -35,7 +35,7 @@ struct FromMirrors {
       : reader(mirrors, upstream, metrics),
         misses(upstream, client::kRange.path, limits),
         authorizer(upstream, metrics, limits,
-                   mirrors.options().by_use ? &mirrors.demand.loans : nullptr),
+                   mirrors.options().automatic ? &mirrors.demand.loans : nullptr),
         watch(reader, authorizer, upstream, limits) {}
 
   mirror::Reader reader;

@@ -28,7 +28,7 @@ class WatchCall final : public rpc::ServerHandler,
   WatchCall(rpc::ServerCall& call, WatchService& service)
       : call_(call),
         service_(service),
-        named_(has_credentials(call.metadata())),
+        authenticated_(has_credentials(call.metadata())),
         wants_leader_(rpc::find(call.metadata(), "hasleader") == "true"),
         place_(service.calls_.insert(service.calls_.end(), this)),
         sequencer_(*this, call, service.reader_, service.upstream_, service.limits_) {
@@ -123,7 +123,7 @@ class WatchCall final : public rpc::ServerHandler,
   // The events of the client's own writes precede the cancellation.
   void cancel(WatchRequest request) {
     Mirror* const mirror = sequencer_.mirror_of(request.cancel_id);
-    if (mirror == nullptr || !mirror->serving(named_) || !mirror->can_reach() ||
+    if (mirror == nullptr || !mirror->serving(authenticated_) || !mirror->can_reach() ||
         mirror->store.revision() >= floor()) {
       return sequencer_.cancel(request.cancel_id);
     }
@@ -143,12 +143,13 @@ class WatchCall final : public rpc::ServerHandler,
     if (request.start < 0 || empty || !sequencer_.idle()) return pass_pending();
     mirror_ = service_.reader_.find(range);
     if (mirror_ == nullptr || !may_begin(*mirror_, request, request.start)) return pass_pending();
-    const mirror::Decision decision = mirror::decide(
-        {.condition = mirror_->condition(),
-         .automatic = mirror_->by_use(),
-         .member_answers = service_.reader_.member_answers(),
-         .request = mirror::Request::kWatch,
-         .permission = named_ ? mirror::Permission::kUnchecked : mirror::Permission::kAnonymous});
+    const mirror::Decision decision =
+        mirror::decide({.condition = mirror_->condition(),
+                        .automatic = mirror_->automatic(),
+                        .member_answers = service_.reader_.member_answers(),
+                        .request = mirror::Request::kWatch,
+                        .permission = authenticated_ ? mirror::Permission::kUnchecked
+                                                     : mirror::Permission::kAnonymous});
     if (decision.reason == mirror::Forwarded::kUnauthorized) mirror_->note_anonymous_client();
     if (decision.action == mirror::Action::kForward) return pass_pending();
     if (decision.action == mirror::Action::kAuthorize) {
@@ -175,7 +176,7 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
-    return mirror.serving(named_) &&
+    return mirror.serving(authenticated_) &&
            service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end},
                                                     request.filtered()) &&
            mirror.can_reach() && service_.group_of(mirror).reaches(start);
@@ -195,7 +196,7 @@ class WatchCall final : public rpc::ServerHandler,
         mirror_->want(revision);  // the client's cached reads need it, even if an outage follows
       }
       sequencer_.add(service_.group_of(*mirror_), std::exchange(pending_, std::nullopt)->create,
-                     revision, /*confirmed=*/named_ || status.ok());
+                     revision, /*confirmed=*/authenticated_ || status.ok());
     } else {
       pass_pending();
     }
@@ -204,7 +205,7 @@ class WatchCall final : public rpc::ServerHandler,
 
   rpc::ServerCall& call_;
   WatchService& service_;
-  const bool named_;  // who came with a token
+  const bool authenticated_;  // who came with a token
   const bool wants_leader_;
   const std::list<WatchCall*>::iterator place_;
   std::optional<WatchRequest> pending_;  // waits for a mirror or a permission check

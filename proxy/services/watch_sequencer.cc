@@ -191,7 +191,7 @@ void WatchSequencer::on_member_accepted(const WatchCreate& request) {
 }
 
 void WatchSequencer::on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) {
-  if (!reader_.mirrors().options().by_use || request.filtered()) return;
+  if (!reader_.mirrors().options().automatic || request.filtered()) return;
   reader_.mirrors().demand.note_events({request.key, request.range_end}, revision, bytes,
                                        reader_.executor().now_ms());
 }

@@ -49,7 +49,7 @@ TEST(Decide, Table) {
   const Fact unconfirmed = is(&Facts::unconfirmed), expired = is(&Facts::expired);
   const Fact linearizable = is(Request::kLinearizable), watch = is(Request::kWatch);
   const Fact probed = is(&Facts::probed), large = is(&Facts::worth_probe);
-  const Fact guarded = is(Audience::kAuthorized), token = is(Permission::kUnchecked);
+  const Fact guarded = is(Audience::kGuarded), token = is(Permission::kUnchecked);
   const Fact granted = is(Permission::kGranted), waited = is(&Facts::may_wait, false);
   const Fact unproven = is(Contents::kUnproven), unfed = is(Supply::kList);
   const Fact saved = is(Contents::kSaved), old_members = is(&Facts::can_reach, false);
@@ -150,7 +150,7 @@ TEST(Decide, Properties) {
       ASSERT_NE(f.condition.contents, Contents::kMixed);
       ASSERT_NE(f.permission, Permission::kUnchecked);
       ASSERT_GE(f.condition.audience,
-                f.permission == Permission::kGranted ? Audience::kAuthorized : Audience::kAnyone);
+                f.permission == Permission::kGranted ? Audience::kGuarded : Audience::kAnyone);
       ASSERT_TRUE(f.request == Request::kSerializable ||
                   (f.probed && !f.behind && f.condition.contents == Contents::kProven));
       ASSERT_FALSE(f.behind && f.member_answers);

@@ -51,7 +51,7 @@ TEST(MirrorList, FindsTheSmallestThatServes) {
 
 TEST(Mirror, AWriteIsAwaitedWhileTheMembersCanTellOfIt) {
   constexpr uint64_t kNow = 10'000;
-  constexpr uint64_t kLater = kNow + Mirror::kTellMs;
+  constexpr uint64_t kLater = kNow + Mirror::kDeliveryMs;
   Mirror mirror({.prefix = "/m/"});
   mirror.set_version(etcd::version_number("3.7.1"));
   EXPECT_EQ(mirror.written(kNow), 0);
@@ -73,19 +73,19 @@ TEST(Mirror, AWriteIsAwaitedWhileTheMembersCanTellOfIt) {
 }
 
 TEST(Mirrors, WhatOneMayHaveIsWhatTheOthersLeave) {
-  Mirrors mirrors({.prefixes = {"/a/", "/b/"}, .max_bytes = 4 << 20, .by_use = true});
-  const auto by_use = std::make_shared<Mirror>(Extent{"/c/"}, Origin::kReads);
-  mirrors.add(by_use);
+  Mirrors mirrors({.prefixes = {"/a/", "/b/"}, .max_bytes = 4 << 20, .automatic = true});
+  const auto automatic = std::make_shared<Mirror>(Extent{"/c/"}, Origin::kReads);
+  mirrors.add(automatic);
   const auto before = mirrors.list();
   Mirror& configured = *before->find({"/a/k", ""});
   EXPECT_EQ(mirrors.room_for(configured), 4u << 20);
-  EXPECT_EQ(mirrors.room_for(*by_use), 1u << 20);
+  EXPECT_EQ(mirrors.room_for(*automatic), 1u << 20);
   Tree tree;
   std::string pair = "\x0a\x04/a/k\x10\x01\x18\x01\x20\x01\x2a\x80\x80\xe0\x01";  // 3.5 MiB
   pair.append(3'670'016, 'v');
   tree.put(EntryRef::parse(pair));
   configured.store.reset(std::move(tree), 1);
-  EXPECT_LT(mirrors.room_for(*by_use), 600'000u);
+  EXPECT_LT(mirrors.room_for(*automatic), 600'000u);
   EXPECT_EQ(mirrors.room_for(configured), 4u << 20);
   const auto candidates_after_two_reads = [&](Mirror* found) {
     for (int i = 0; i < 2; ++i)
@@ -94,9 +94,9 @@ TEST(Mirrors, WhatOneMayHaveIsWhatTheOthersLeave) {
   };
   EXPECT_EQ(candidates_after_two_reads(&configured), 0U);
   EXPECT_EQ(candidates_after_two_reads(nullptr), 1U);
-  mirrors.remove(*by_use);
+  mirrors.remove(*automatic);
   EXPECT_EQ(mirrors.list()->size(), 2u);
-  EXPECT_TRUE(before->has(*by_use));
+  EXPECT_TRUE(before->has(*automatic));
 }
 
 }  // namespace

@@ -16,7 +16,7 @@ namespace gatehouse::services {
 namespace {
 
 struct Automatic : ::testing::Test {
-  explicit Automatic(const mirror::MirrorsOptions& options = {.by_use = true}) {
+  explicit Automatic(const mirror::MirrorsOptions& options = {.automatic = true}) {
     member.add_to(rig.host(testing::kMember).server);
     proxy = std::make_unique<testing::SmallProxy>(rig, options);
     rig.sim.advance(10);
@@ -90,11 +90,11 @@ struct Automatic : ::testing::Test {
 };
 
 struct BorrowingForWatches : Automatic {
-  BorrowingForWatches() : Automatic({.by_use = true, .borrow_for_watches = true}) {}
+  BorrowingForWatches() : Automatic({.automatic = true, .borrow_for_watches = true}) {}
 };
 
 struct AutomaticWithLittleMemory : Automatic {
-  AutomaticWithLittleMemory() : Automatic({.max_bytes = 1 << 20, .by_use = true}) {}
+  AutomaticWithLittleMemory() : Automatic({.max_bytes = 1 << 20, .automatic = true}) {}
 };
 
 TEST_F(Automatic, AKeyReadOnceAMinuteIsServedAlsoInAnOutage) {

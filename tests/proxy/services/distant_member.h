@@ -33,7 +33,7 @@ struct DistantMember : ::testing::Test {
           return Status();
         });
     proxy = std::make_unique<SmallProxy>(
-        rig, mirror::MirrorsOptions{.prefixes = {"/m/"}, .by_use = true});
+        rig, mirror::MirrorsOptions{.prefixes = {"/m/"}, .automatic = true});
     front = std::make_unique<httpio::ServerWorker>(
         rig.sim, std::make_unique<rpc::testing::GrpcRequests>(proxy->server, rig.sim),
         httpio::ServerConnectionOptions(), counters, nullptr);

@@ -48,7 +48,7 @@ class GuardedRead : public ::testing::Test {
     mirror_.store.reset(std::move(tree), 5);
     mirror_.set_version(3'007'001);
     mirror_.set_condition(
-        {mirror::Contents::kProven, mirror::Audience::kAuthorized, mirror::Supply::kWatch}, 1);
+        {mirror::Contents::kProven, mirror::Audience::kGuarded, mirror::Supply::kWatch}, 1);
   }
 
   void read(Recorder& recorder, const rpc::Metadata& metadata) {
