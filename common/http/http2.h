@@ -113,6 +113,8 @@ class Http2Liveness {
   virtual bool keepalive_ping_unanswered() const = 0;
   // Since bytes last came from the peer, or since the session was made.
   virtual uint64_t ms_since_received() const = 0;
+  // See LinkGauge.
+  virtual uint64_t round_trip_ms() const = 0;
 
  protected:
   ~Http2Liveness() = default;

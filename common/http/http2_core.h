@@ -57,6 +57,7 @@ class Http2Core {
   void start_keepalive_ping();
   bool keepalive_unanswered() const { return keepalive_unanswered_; }
   uint64_t quiet_ms() const { return host_.now_ms() - last_received_ms_; }
+  const LinkGauge& link() const { return link_; }
   size_t stream_count() const { return active_.size(); }
 
   // ---- for the sessions
@@ -217,6 +218,7 @@ class Http2SessionOf : public Interface, public Http2Core {
   void send_keepalive_ping() final { start_keepalive_ping(); }
   bool keepalive_ping_unanswered() const final { return keepalive_unanswered(); }
   uint64_t ms_since_received() const final { return quiet_ms(); }
+  uint64_t round_trip_ms() const final { return link().round_trip_ms(); }
 };
 
 }  // namespace gatehouse::http

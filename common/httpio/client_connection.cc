@@ -107,6 +107,10 @@ uint64_t ClientConnection::heard_ms() const {
   return paused ? executor_.now_ms() : heard_ms_;
 }
 
+uint64_t ClientConnection::round_trip_ms() const {
+  return http2_ != nullptr ? http2_->round_trip_ms() : UINT64_MAX;
+}
+
 bool ClientConnection::uploading() {
   // The peer needs some time to answer what has just arrived.
   constexpr uint64_t kAnswerMs = 1'000;

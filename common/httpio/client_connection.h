@@ -95,6 +95,8 @@ class ClientConnection final : private http::SessionHost,
   size_t active_streams() const;
   // Executor::now_ms() of the last bytes from the peer; while nothing is read, of this moment.
   uint64_t heard_ms() const;
+  // The shortest time in which an HTTP/2 peer has answered; UINT64_MAX if it is unknown.
+  uint64_t round_trip_ms() const;
   // The link is carrying earlier requests, or was a moment ago when this was last called. A late
   // answer then says nothing about the peer.
   bool uploading();

@@ -403,6 +403,7 @@ size_t Subchannel::suspend_silent(uint64_t since_ms, const Status& why, const Ke
   return impl_->suspend_silent(since_ms, why, keep);
 }
 bool Subchannel::has_suspended() const { return impl_->has_suspended(); }
+uint64_t Subchannel::round_trip_ms() const { return impl_->round_trip_ms(); }
 bool Subchannel::uploading() const { return impl_->uploading(); }
 bool Subchannel::congested(uint64_t waited_ms) const {
   return impl_->congested(waited_ms, impl_->now_ms());

@@ -139,6 +139,8 @@ class Subchannel final : public CallTarget {
   using Keep = std::function<bool(uint64_t silent_ms, bool acknowledged)>;
   size_t suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep);
   bool has_suspended() const;
+  // The least httpio::ClientConnection::round_trip_ms() of its connections.
+  uint64_t round_trip_ms() const;
   // See httpio::ClientConnection::uploading().
   bool uploading() const;
   // See HttpCall::Owner::congested().

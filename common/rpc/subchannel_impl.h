@@ -56,6 +56,11 @@ class Subchannel::Impl final : public HttpCall::Owner,
   size_t suspend_silent(uint64_t since_ms, const Status& why, const Keep& keep);
   bool has_suspended() const { return std::ranges::any_of(connections_, &Connection::suspended); }
   uint64_t now_ms() const { return executor_.now_ms(); }
+  uint64_t round_trip_ms() const {
+    uint64_t least = UINT64_MAX;
+    for (const Connection& each : connections_) least = std::min(least, each.link->round_trip_ms());
+    return least;
+  }
   bool uploading() const override {
     return std::any_of(connections_.begin(), connections_.end(),
                        [](const Connection& each) { return each.link->uploading(); });

@@ -37,6 +37,7 @@ struct Facts {
   bool requires_leader = false;
   bool older = false;        // it asks for a past revision
   bool worth_probe = false;  // a probe costs the members much less than its response
+  bool concurrent = false;   // enough other reads would share its probe
   bool probed = false;       // a member has named the revision that it needs
   bool behind = false;       // the mirror lacks the revision that it needs
   bool lacks_write = false;  // or even a change to the range that a client has just seen

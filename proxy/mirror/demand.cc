@@ -34,7 +34,7 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
     loans.lend(metadata, range, now_ms);
     propose(*std::move(found), watched, now_ms);
   }
-  if (use == Use::kLinearizableRead || !is_extent(range)) return;
+  if (use == Use::kLinearizableRead || use == Use::kConcurrentRead || !is_extent(range)) return;
   if (!(watched ? watched_ : read_).repeats(range, now_ms, window_ms_)) return;
 
   Extent extent = extent_of(range);

@@ -35,6 +35,7 @@ class Demand {
 
   enum class Use : uint8_t {
     kLinearizableRead,  // needs a member anyway, so it counts only if it is large and frequent
+    kConcurrentRead,    // linearizable too, but it could share a probe: counts if it is frequent
     kPartialRead,       // with a limit, or without the values
     kRead,
     kWatch,

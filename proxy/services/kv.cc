@@ -51,11 +51,12 @@ class Range : public rpc::ServerHandler,
               private Authorizer::Waiter,
               private env::PacedWork::Item {
  public:
-  Range(rpc::ServerCall& call, Reader& reader, Misses& misses, Authorizer& authorizer)
+  Range(rpc::ServerCall& call, const ReadSources& sources)
       : call_(call),
-        reader_(reader),
-        misses_(misses),
-        authorizer_(authorizer),
+        reader_(sources.reader),
+        misses_(sources.misses),
+        authorizer_(sources.authorizer),
+        concurrent_reads_(sources.concurrent),
         permission_(has_credentials(call.metadata()) ? Permission::kUnchecked
                                                      : Permission::kAnonymous) {}
   ~Range() override { abandon(); }
@@ -68,6 +69,10 @@ class Range : public rpc::ServerHandler,
       return forward(Forwarded::kUnsupported);
     }
     mirror_ = reader_.find(query_.range());
+    if (!query_.serializable && reader_.mirrors().options().automatic) {
+      concurrent_ = ticket_.emplace(concurrent_reads_, call_.metadata(), mirror_ != nullptr)
+                        .can_share_probe();
+    }
     if (mirror_ == nullptr) return forward(why_unmirrored());
     const uint64_t now_ms = reader_.executor().now_ms();
     if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness); bound && has_contents()) {
@@ -82,7 +87,7 @@ class Range : public rpc::ServerHandler,
     if (query_.serializable) {
       needed_ =
           std::max(reader_.floor_of(gateway::session_of(call_.peer())), mirror_->written(now_ms));
-    } else if (mirror_->automatic()) {
+    } else if (mirror_->automatic() && !concurrent_) {
       worth_probe_ =
           bounded_ || rows_exceed(mirror_->store.view()->tree, query_, mirror::kSmallBytes);
     }
@@ -135,6 +140,7 @@ class Range : public rpc::ServerHandler,
     const bool joined =
         misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request,
                     query_.serializable && !bounded_ && !linearized_, *this);
+    if (joined) ticket_.reset();  // identical reads need no mirror to share a call
     const mirror::Metrics& metrics = reader_.metrics();
     (joined ? metrics.joined : bypass ? metrics.bypass : metrics.miss).add();
     metrics.cache_misses.add();
@@ -213,6 +219,7 @@ class Range : public rpc::ServerHandler,
             .requires_leader = rpc::find(call_.metadata(), "hasleader") == "true",
             .older = query_.revision > 0 && query_.revision != revision,
             .worth_probe = worth_probe_,
+            .concurrent = concurrent_,
             .probed = probed_,
             .behind = needed_ > revision,
             .lacks_write = mirror_->awaits_change(now_ms),
@@ -286,7 +293,7 @@ class Range : public rpc::ServerHandler,
 
   Forwarded why_unmirrored() const {
     if (query_.revision > 0) return Forwarded::kRevision;
-    if (!query_.serializable) return Forwarded::kLinearizable;
+    if (!query_.serializable && !concurrent_) return Forwarded::kLinearizable;
     return reader_.mirrors().demand.obstacle(query_.range()).value_or(Forwarded::kUnmirrored);
   }
 
@@ -294,7 +301,7 @@ class Range : public rpc::ServerHandler,
     using Use = mirror::Demand::Use;
     if (query_.revision != 0) return std::nullopt;
     if (!query_.serializable && !rpc::find(call_.metadata(), kMaxStaleness)) {
-      return Use::kLinearizableRead;
+      return concurrent_ ? Use::kConcurrentRead : Use::kLinearizableRead;
     }
     const bool partial = (query_.limit > 0 && !query_.range().point()) || query_.keys_only ||
                          query_.count_only || query_.filtered();
@@ -334,6 +341,7 @@ class Range : public rpc::ServerHandler,
       if (!older) return forward(Forwarded::kRevision);
     }
     if (!query_.serializable) mirror_->confirm(needed_, started_us_ / 1000);
+    return_ticket(needed_);
 
     const mirror::Metrics& metrics = reader_.metrics();
     if (started_us_ != 0) {
@@ -392,18 +400,28 @@ class Range : public rpc::ServerHandler,
   void begin_member_response(std::string_view response, size_t size) {
     if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
     if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
-    reader_.raise_floor(gateway::session_of(call_.peer()), etcd::header_revision(response));
+    const int64_t revision = etcd::header_revision(response);
+    reader_.raise_floor(gateway::session_of(call_.peer()), revision);
+    return_ticket(revision);
     note_demand(size);
+  }
+
+  void return_ticket(int64_t revision) {
+    if (ticket_ && !bounded_) concurrent_reads_.note_revision(revision);
+    ticket_.reset();
   }
 
   Misses& misses_;
   Authorizer& authorizer_;
+  ConcurrentReads& concurrent_reads_;
+  std::optional<ConcurrentReads::Ticket> ticket_;  // of a linearizable read, until it is answered
   Permission permission_;
   int64_t needed_ = 0;       // the least revision that the mirror must have
   int64_t as_of_ = 0;        // the revision as of which the caller may read; 0: any
   uint64_t started_us_ = 0;  // 0: did not wait
   bool bounded_ = false;
   bool worth_probe_ = false;
+  bool concurrent_ = false;
   bool probed_ = false;
   bool wait_failed_ = false;
   bool paced_ = false;                   // it has waited for its turn
@@ -421,9 +439,9 @@ class Range : public rpc::ServerHandler,
 // the header, count and "more".
 class RangeStream final : public Range {
  public:
-  RangeStream(rpc::ServerCall& call, Reader& reader, Misses& misses, Authorizer& authorizer,
-              const Rpc& rpc, upstream::Upstream& upstream, UpstreamLimits limits)
-      : Range(call, reader, misses, authorizer), rpc_(rpc), upstream_(upstream), limits_(limits) {}
+  RangeStream(rpc::ServerCall& call, const ReadSources& sources, const Rpc& rpc,
+              upstream::Upstream& upstream, UpstreamLimits limits)
+      : Range(call, sources), rpc_(rpc), upstream_(upstream), limits_(limits) {}
 
   void on_can_send() override {
     if (member_side_) return member_side_->on_can_send();
@@ -536,18 +554,15 @@ class RangeStream final : public Range {
 
 }  // namespace
 
-rpc::Server::HandlerFactory range_factory(mirror::Reader& reader, Misses& misses,
-                                          Authorizer& authorizer) {
-  return [&](rpc::ServerCall& call) {
-    return std::make_unique<Range>(call, reader, misses, authorizer);
-  };
+rpc::Server::HandlerFactory range_factory(const ReadSources& sources) {
+  return [sources](rpc::ServerCall& call) { return std::make_unique<Range>(call, sources); };
 }
 
 rpc::Server::HandlerFactory range_stream_factory(const Rpc& rpc, upstream::Upstream& upstream,
-                                                 mirror::Reader& reader, Misses& misses,
-                                                 Authorizer& authorizer, UpstreamLimits limits) {
-  return [&, limits](rpc::ServerCall& call) {
-    return std::make_unique<RangeStream>(call, reader, misses, authorizer, rpc, upstream, limits);
+                                                 const ReadSources& sources,
+                                                 UpstreamLimits limits) {
+  return [&rpc, &upstream, sources, limits](rpc::ServerCall& call) {
+    return std::make_unique<RangeStream>(call, sources, rpc, upstream, limits);
   };
 }
 

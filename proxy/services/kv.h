@@ -2,7 +2,8 @@
 //
 //   serializable                     at once, with the mirror's revision in the header, unless that
 //                                    lacks a write or an event that a client has seen
-//   linearizable                     after a probe for the cluster's revision (mirror/reader.h)
+//   linearizable                     after a probe for the cluster's revision (mirror/reader.h); from
+//                                    an automatic mirror only if it is large, or shares the probe
 //   with an older revision           from the window, else by a member
 //   "x-gatehouse-max-staleness: 1s"  as serializable while the mirror is surely no older than that,
 //                                    else as linearizable; a Go duration
@@ -23,17 +24,23 @@
 #include "common/rpc/server.h"
 #include "proxy/mirror/reader.h"
 #include "proxy/services/authorizer.h"
+#include "proxy/services/concurrent_reads.h"
 #include "proxy/services/misses.h"
 #include "proxy/services/passthrough.h"
 
 namespace gatehouse::services {
 
-// All that is referred to outlives the calls.
-rpc::Server::HandlerFactory range_factory(mirror::Reader& reader, Misses& misses,
-                                          Authorizer& authorizer);
-// `rpc` is RangeStream's, for what is passed on.
+// All of it outlives the calls.
+struct ReadSources {
+  mirror::Reader& reader;
+  Misses& misses;
+  Authorizer& authorizer;
+  ConcurrentReads& concurrent;
+};
+
+rpc::Server::HandlerFactory range_factory(const ReadSources& sources);
+// `rpc` is RangeStream's, for what is passed on. It and `upstream` outlive the calls.
 rpc::Server::HandlerFactory range_stream_factory(const Rpc& rpc, upstream::Upstream& upstream,
-                                                 mirror::Reader& reader, Misses& misses,
-                                                 Authorizer& authorizer, UpstreamLimits limits);
+                                                 const ReadSources& sources, UpstreamLimits limits);
 
 }  // namespace gatehouse::services

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "proxy/services/kv.h"
 #include "proxy/services/member_list.h"
 #include "proxy/services/methods.h"
 #include "proxy/services/observe.h"
@@ -29,10 +28,9 @@ rpc::Server::HandlerFactory kv_factory(const Rpc& rpc, upstream::Upstream& upstr
   mirror::Reader* const reader = mirrors != nullptr ? &mirrors->reader : nullptr;
   rpc::Server::HandlerFactory factory;
   if (reader != nullptr && rpc.name == "Range") {
-    factory = range_factory(*reader, mirrors->misses, mirrors->authorizer);
+    factory = range_factory(mirrors->read_sources());
   } else if (reader != nullptr && rpc.name == "RangeStream") {
-    factory = range_stream_factory(rpc, upstream, *reader, mirrors->misses, mirrors->authorizer,
-                                   options.limits);
+    factory = range_stream_factory(rpc, upstream, mirrors->read_sources(), options.limits);
   } else if (reader != nullptr) {
     factory = write_factory(rpc, upstream, *reader, options.limits);
   } else {

@@ -9,6 +9,8 @@
 #include "proxy/mirror/reader.h"
 #include "proxy/registration/roster.h"
 #include "proxy/services/authorizer.h"
+#include "proxy/services/concurrent_reads.h"
+#include "proxy/services/kv.h"
 #include "proxy/services/lease.h"
 #include "proxy/services/misses.h"
 #include "proxy/services/order.h"
@@ -36,11 +38,15 @@ struct FromMirrors {
         misses(upstream, client::kRange.path, limits),
         authorizer(upstream, metrics, limits,
                    mirrors.options().automatic ? &mirrors.demand.loans : nullptr),
+        concurrent_reads(upstream),
         watch(reader, authorizer, upstream, limits) {}
+
+  ReadSources read_sources() { return {reader, misses, authorizer, concurrent_reads}; }
 
   mirror::Reader reader;
   Misses misses;
   Authorizer authorizer;
+  ConcurrentReads concurrent_reads;
   WatchService watch;
 };
 

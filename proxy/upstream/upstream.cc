@@ -255,6 +255,14 @@ bool Upstream::usable() const {
                      [](const auto& e) { return e->usable(); });
 }
 
+uint64_t Upstream::round_trip_ms() const {
+  uint64_t least = UINT64_MAX;
+  for (const auto& endpoint : endpoints_) {
+    if (endpoint->usable()) least = std::min(least, endpoint->connection().round_trip_ms());
+  }
+  return least;
+}
+
 bool Upstream::has_leader() const {
   return std::ranges::any_of(endpoints_, [](const auto& e) {
     return e->usable() && e->status() != nullptr && e->status()->leader != 0;

@@ -126,6 +126,8 @@ class Upstream final : private env::TurnEndHook {
 
   // Some member is connected and answers.
   bool usable() const;
+  // To the nearest such member; UINT64_MAX if there is none.
+  uint64_t round_trip_ms() const;
   // Such a member has reported a leader. False if the members refuse their status.
   bool has_leader() const;
   // The members report a history, so they are Gatehouse's.
