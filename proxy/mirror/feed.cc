@@ -218,7 +218,7 @@ void Feed::answer_from_disk() {
   if (mirror_.state() == State::kDnsOnly)
     return set(copy_->dns_only ? Audience::kGuarded : Audience::kAnyone);
   if (mirror_.cluster_id() == 0) {
-    mirror_.set_identity(copy_->cluster_id, copy_->member_id, copy_->raft_term);
+    mirror_.set_identity({copy_->cluster_id, copy_->member_id, 0, copy_->raft_term});
   }
   if (mirror_.version() == 0) mirror_.set_version(copy_->version);
   mirror_.store.reset(copy_->tree, copy_->revision);
@@ -578,7 +578,7 @@ void Feed::ask_progress() {
 void Feed::learn(const etcd::ResponseHeader& header) {
   if (header.cluster_id == 0) return;
   drop_copy_unless_of(header.cluster_id);
-  mirror_.set_identity(header.cluster_id, header.member_id, header.raft_term);
+  mirror_.set_identity(header);
 }
 
 }  // namespace gatehouse::mirror

@@ -97,7 +97,7 @@ void Feed::note_question() {
   asked_ms_ = executor_.now_ms();
   asked_suspicions_ = mirror_.suspicions();
   asked_position_ = {mirror_.cluster_id(), mirror_.store.revision()};
-  mirror_.mark_revisions();
+  mirror_.mark();
 }
 
 void Feed::ask_revision(bool authenticated) {
@@ -146,7 +146,7 @@ void Feed::on_checked(bool authenticated, const rpc::CallResult& result,
   const int64_t revision = header.revision;
   learn(header);
   mirror_.note_quorum(executor_.now_ms());
-  mirror_.settle_revisions(revision);
+  mirror_.settle(header);
   guarded_ = authenticated || mirror_.borrowed();
   denial_logged_ = false;
   mirror_.set_round_trip(executor_.now_ms() - asked_ms_);

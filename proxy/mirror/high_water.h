@@ -1,5 +1,5 @@
-// HighWater: the highest revision noted so far, with a way to forget revisions that a restore has
-// undone: call mark(), read the cluster's revision with a linearizable read, and pass it to
+// HighWater: the highest revision or term noted so far, with a way to forget what a restore has
+// undone: call mark(), get the cluster's value with a linearizable read, and pass it to
 // settle(). Whatever was noted before mark() and is higher belongs to a lost history.
 //
 // Thread: any for note() and get(); one for mark() and settle().

@@ -85,14 +85,13 @@ void Mirror::set_verified(uint64_t doubts) {
   notify();
 }
 
-void Mirror::mark_revisions() {
-  written_.mark();
-  wanted_.mark();
+void Mirror::mark() {
+  for (HighWater* each : {&written_, &wanted_, &raft_term_}) each->mark();
 }
 
-void Mirror::settle_revisions(int64_t cluster_revision) {
-  written_.settle(cluster_revision);
-  wanted_.settle(cluster_revision);
+void Mirror::settle(const etcd::ResponseHeader& cluster) {
+  for (HighWater* each : {&written_, &wanted_}) each->settle(cluster.revision);
+  raft_term_.settle(static_cast<int64_t>(cluster.raft_term));
 }
 
 etcd::ResponseHeader Mirror::header(int64_t revision) const {
@@ -134,11 +133,10 @@ void Mirror::wake_feed() {
   if (feed_ != nullptr) feed_->ring();
 }
 
-void Mirror::set_identity(uint64_t cluster_id, uint64_t member_id, uint64_t raft_term) {
-  const bool another = cluster_id_.exchange(cluster_id, std::memory_order_relaxed) != cluster_id;
-  member_id_.store(member_id, std::memory_order_relaxed);
-  if (another) raft_term_.store(0, std::memory_order_relaxed);
-  raise(raft_term_, raft_term);
+void Mirror::set_identity(const etcd::ResponseHeader& header) {
+  cluster_id_.store(header.cluster_id, std::memory_order_relaxed);
+  member_id_.store(header.member_id, std::memory_order_relaxed);
+  raft_term_.note(static_cast<int64_t>(header.raft_term));
 }
 
 void Mirror::set_feed(std::shared_ptr<Wake> feed) {

@@ -99,7 +99,7 @@ class Mirror {
   etcd::ResponseHeader header(int64_t revision = 0) const;
   uint64_t cluster_id() const { return cluster_id_.load(std::memory_order_relaxed); }
   uint64_t member_id() const { return member_id_.load(std::memory_order_relaxed); }
-  uint64_t raft_term() const { return raft_term_.load(std::memory_order_relaxed); }
+  uint64_t raft_term() const { return static_cast<uint64_t>(raft_term_.get()); }
   // Of its contents; 0: unknown, as with etcd.
   uint64_t history_id() const { return history_id_.load(); }
 
@@ -179,7 +179,7 @@ class Mirror {
   void set_fresh(int64_t ms) { fresh_ms_.store(ms, std::memory_order_release); }
   void set_saved_without_auth(bool open) { saved_without_auth_.store(open); }
   void set_rested(uint64_t ms) { rested_ms_.store(ms, std::memory_order_relaxed); }
-  void set_identity(uint64_t cluster_id, uint64_t member_id, uint64_t raft_term);
+  void set_identity(const etcd::ResponseHeader& header);
   void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
@@ -189,9 +189,9 @@ class Mirror {
   void set_verified(uint64_t doubts);
   // The anonymous request was sent when suspicions() had this value.
   void clear_suspicions(uint64_t suspicions);
-  // Around a linearizable read: forgets written and wanted revisions of a lost history.
-  void mark_revisions();
-  void settle_revisions(int64_t cluster_revision);
+  // Around a linearizable read: forgets the revisions and the term of a lost history.
+  void mark();
+  void settle(const etcd::ResponseHeader& cluster);
   void count_changes(uint64_t more) { changes_ += more; }
   uint64_t changes() const { return changes_; }  // events and lists since it was made
   void count_received(uint64_t bytes) { received_bytes_ += bytes; }
@@ -211,7 +211,7 @@ class Mirror {
   std::atomic<uint64_t> cleared_suspicions_{0};
   std::atomic<uint64_t> cluster_id_{0};
   std::atomic<uint64_t> member_id_{0};
-  std::atomic<uint64_t> raft_term_{0};
+  HighWater raft_term_;
   std::atomic<int64_t> fresh_ms_{0};
   std::atomic<uint64_t> rested_ms_{0};
   std::atomic<bool> saved_without_auth_{false};
