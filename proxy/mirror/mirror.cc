@@ -21,7 +21,8 @@ std::string_view origin_name(Origin origin) {
 }
 
 Mirror::Mirror(Extent extent, Origin origin)
-    : extent_(std::move(extent)),
+    : store(origin == Origin::kConfigured ? Store::kMaxWindowBytes : kAutomaticWindowBytes),
+      extent_(std::move(extent)),
       origin_(origin),
       key_(whole() ? std::string(1, '\0') : extent_.prefix),
       end_(extent_.one_key ? std::string() : prefix_end(extent_.prefix)),

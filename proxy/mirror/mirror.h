@@ -41,6 +41,8 @@ class Mirror {
  public:
   // How long the members may take to deliver an event, and a sign of a quorum counts.
   static constexpr uint64_t kDeliveryMs = 3000;
+  // The old values that an automatic mirror keeps beyond those that its watchers still need.
+  static constexpr size_t kAutomaticWindowBytes = size_t{1} << 20;
 
   explicit Mirror(Extent extent, Origin origin = Origin::kConfigured);
 

@@ -74,7 +74,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   replaced_revision_ = last_revision();
   view_ = std::move(view);
   revision_.store(revision, std::memory_order_release);
-  bytes_.store(tree_bytes(), std::memory_order_relaxed);
+  published_tree_bytes_ = tree_bytes();
 }
 
 Step& Store::pending(int64_t revision) {
@@ -163,7 +163,7 @@ void Store::publish(int64_t revision) {
     old = std::exchange(view_, std::move(view));
     drop_expired_steps();
     revision_.store(revision, std::memory_order_release);
-    bytes_.store(tree_bytes() + window_bytes_, std::memory_order_relaxed);
+    published_tree_bytes_ = tree_bytes();
   }
   pending_.clear();
   published_record_bytes_ = record_bytes_;
@@ -246,16 +246,18 @@ void Store::forget_before(int64_t revision) {
   const MutexLock lock(mutex_);
   expired_ = std::max(expired_, revision);
   drop_expired_steps();
-  bytes_.store(tree_bytes() + window_bytes_, std::memory_order_relaxed);
 }
 
 void Store::drop_expired_steps() {
   // Set before the cursors are read, so that one that moves meanwhile comes back here.
-  has_expired_ = oldest_ < expired_;
-  int64_t last = std::min(expired_, view_->revision);
-  for (const Cursor* cursor : cursors_) last = std::min(last, cursor->load() - 1);
-  while (!steps_.empty() && steps_.front()->revision <= last) drop_oldest_step();
-  oldest_ = std::max(oldest_, last);
+  has_expired_ = oldest_ < expired_ || window_bytes_ > spare_bytes_;
+  int64_t unneeded = view_->revision;
+  for (const Cursor* cursor : cursors_) unneeded = std::min(unneeded, cursor->load() - 1);
+  while (!steps_.empty() && steps_.front()->revision <= unneeded &&
+         (steps_.front()->revision <= expired_ || window_bytes_ > spare_bytes_)) {
+    drop_oldest_step();
+  }
+  oldest_ = std::max(oldest_, std::min(unneeded, expired_));
 }
 
 void Store::add_cursor(const Cursor& cursor) {

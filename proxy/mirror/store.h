@@ -12,10 +12,11 @@
 // up the feed, and loops that read should share nothing they write. A view is taken once a turn of
 // a loop (ViewCache) for a mutex and one reference; reading it costs neither.
 //
-// The window is bounded by kMaxSteps and kMaxWindowBytes; the oldest step goes first. Entries that
-// readers keep beyond it count as client memory. A revision that exceeds the window by itself stays
-// only while a cursor needs it, and counts as client memory too. If it would fill more than half of
-// that account, it is applied without recording its changes, and the window begins after it.
+// The window is bounded by kMaxSteps and kMaxWindowBytes, and by `spare_bytes` unless a cursor needs
+// more; the oldest step goes first. Entries that readers keep beyond it count as client memory. A
+// revision that exceeds kMaxWindowBytes by itself stays only while a cursor needs it, and counts as
+// client memory too. If it would fill more than half of that account, it is applied without
+// recording its changes, and the window begins after it.
 #pragma once
 
 #include <atomic>
@@ -63,7 +64,8 @@ class Store {
   static constexpr size_t kMaxSteps = 8192;
   static constexpr size_t kMaxWindowBytes = 64 * 1024 * 1024;
 
-  Store() : view_(std::make_shared<const View>()) {}
+  explicit Store(size_t spare_bytes = kMaxWindowBytes)
+      : spare_bytes_(spare_bytes), view_(std::make_shared<const View>()) {}
   ~Store();
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
@@ -123,7 +125,7 @@ class Store {
   void remove_cursor(const Cursor& cursor);
 
   // Of records and nodes of the newest tree and of the window.
-  size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  size_t bytes() const { return published_tree_bytes_.load() + window_bytes_.load(); }
 
  private:
   void install(Tree tree, int64_t revision, bool new_history);
@@ -135,6 +137,8 @@ class Store {
   bool may_exceed_window(size_t bytes) const;
   void drop_expired_steps() REQUIRES(mutex_);
   void drop_oldest_step() REQUIRES(mutex_);
+
+  const size_t spare_bytes_;
 
   // The feed's.
   Tree tree_;
@@ -148,7 +152,8 @@ class Store {
   std::atomic<int64_t> revision_{0};
   std::atomic<int64_t> replaced_revision_{0};
   std::atomic<uint64_t> history_{0};
-  std::atomic<size_t> bytes_{0};
+  std::atomic<size_t> published_tree_bytes_{0};
+  std::atomic<size_t> window_bytes_{0};   // changes under the mutex
   std::atomic<bool> has_expired_{false};  // some steps may be kept only for a cursor
   mutable Mutex mutex_;
   std::vector<const Cursor*> cursors_ GUARDED_BY(mutex_);
@@ -156,7 +161,6 @@ class Store {
   client_memory::Hold oversized_ GUARDED_BY(mutex_);  // steps that are not in window_bytes_
   std::shared_ptr<const View> view_ GUARDED_BY(mutex_);
   std::deque<std::shared_ptr<const Step>> steps_ GUARDED_BY(mutex_);
-  size_t window_bytes_ GUARDED_BY(mutex_) = 0;
   int64_t oldest_ GUARDED_BY(mutex_) = 0;
   Tree oldest_tree_ GUARDED_BY(mutex_);
   int64_t compacted_ GUARDED_BY(mutex_) =
