@@ -411,9 +411,9 @@ void Feed::watch_as(const Caller& caller) {
   if (resumes_unproven()) request.max_connection = upstream_.last_connection();
   watch_connection_ = proven_history_ == 0 ? request.max_connection : 0;
   if (mirror_.automatic()) {
-    // A watched prefix can have many events, and neither it nor a configured mirror, such as that
-    // of DNS, should wait for those of another.
-    request.shared = mirror_.extent().one_key || mirror_.origin() == Origin::kReads;
+    const bool watched_prefix = mirror_.origin() == Origin::kWatchers && !mirror_.extent().one_key;
+    request.sharing =
+        watched_prefix ? FeedStreams::Sharing::kWatchedPrefixes : FeedStreams::Sharing::kOthers;
     request.on_backlog = [this](bool backlog) {
       if (mirror_.condition().watched()) set(backlog ? Supply::kBacklog : Supply::kWatch);
     };

@@ -24,22 +24,23 @@ namespace gatehouse::mirror {
 class FeedStream final : public std::enable_shared_from_this<FeedStream>,
                          private rpc::ClientHandler {
  public:
-  FeedStream(upstream::Upstream& upstream, Caller caller, uint64_t max_connection)
+  FeedStream(upstream::Upstream& upstream, Caller caller, const FeedStreams::Request& request)
       : caller_(std::move(caller)),
-        max_connection_(max_connection),
+        max_connection_(request.max_connection),
+        sharing_(request.sharing),
         progress_timer_(upstream.executor(), [this] { send_progress_request(); }) {
     rpc::CallOptions options;
     options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
     // A member without a leader then ends the stream, and the feeds find another. They could not
     // with borrowed credentials, which may have expired.
     if (caller_.own) options.metadata.emplace_back("hasleader", "true");
-    call_ =
-        caller_.open_watch(upstream, {.max_connection = max_connection}, std::move(options), *this);
+    call_ = caller_.open_watch(upstream, {.max_connection = max_connection_}, std::move(options),
+                               *this);
   }
 
-  bool admits(const Caller& caller, uint64_t max_connection) const {
-    return call_ && !closed_ && unanswered_ <= kMaxUnanswered &&
-           max_connection == max_connection_ && caller.own == caller_.own &&
+  bool admits(const Caller& caller, const FeedStreams::Request& request) const {
+    return call_ && !closed_ && unanswered_ <= kMaxUnanswered && request.sharing == sharing_ &&
+           request.max_connection == max_connection_ && caller.own == caller_.own &&
            caller.credentials == caller_.credentials;
   }
 
@@ -51,7 +52,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
                                .earlier_requests = unanswered_});
     creations_.push_back(id);
     // Members report no progress on a stream while one of its watchers waits for a future revision.
-    const int64_t from = request.shared ? request.after : request.after + 1;
+    const int64_t from = request.after + (sharing_ == FeedStreams::Sharing::kNone ? 1 : 0);
     call_->send(client::encode_watch(request.range, {.start_revision = from,
                                                      .progress_notify = true,
                                                      .watch_id = id,
@@ -183,6 +184,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
 
   const Caller caller_;
   const uint64_t max_connection_;
+  const FeedStreams::Sharing sharing_;
   env::Timer progress_timer_;
   std::unique_ptr<rpc::ClientCall> call_;  // null once it has ended
   std::map<int64_t, Watch> watches_;
@@ -211,10 +213,10 @@ std::shared_ptr<FeedStream> FeedStreams::stream_for(const Caller& caller, const 
   std::erase_if(shared_, [](const auto& stream) { return stream.expired(); });
   for (const auto& each : shared_) {
     std::shared_ptr<FeedStream> stream = each.lock();
-    if (request.shared && stream->admits(caller, request.max_connection)) return stream;
+    if (stream->admits(caller, request)) return stream;
   }
-  auto stream = std::make_shared<FeedStream>(upstream_, caller, request.max_connection);
-  if (request.shared) shared_.push_back(stream);
+  auto stream = std::make_shared<FeedStream>(upstream_, caller, request);
+  if (request.sharing != Sharing::kNone) shared_.push_back(stream);
   return stream;
 }
 

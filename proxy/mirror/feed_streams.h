@@ -41,13 +41,16 @@ class FeedWatch {
 
 class FeedStreams {
  public:
+  // Watches share a stream only within one of these, because a backlog of events delays them all.
+  enum class Sharing : uint8_t { kNone, kWatchedPrefixes, kOthers };
+
   struct Request {
     etcd::KeyRange range;
     int64_t after = 0;            // a shared watch also repeats the events of this revision
     uint64_t max_connection = 0;  // see upstream::CallKind
     // Unless this is 0, the watch ends with FailedPrecondition if its member reports another one.
     uint64_t history_id = 0;
-    bool shared = false;
+    Sharing sharing = Sharing::kNone;
     bool no_events = false;  // only for its periodic progress notifications
     // Called when more than kSmallBytes have arrived since a progress request, and with its answer.
     std::function<void(bool backlog)> on_backlog;

@@ -31,7 +31,7 @@ class ProgressClock final : private rpc::ClientHandler {
     watch_ = streams_.watch(mirror_.own_caller(),
                             {.range = {mirror_.range().key, {}},
                              .max_connection = upstream::kAnyConnection,
-                             .shared = true,
+                             .sharing = FeedStreams::Sharing::kOthers,
                              .no_events = true},
                             *this);
   }

@@ -51,7 +51,7 @@ struct SharedStreams : ::testing::Test {
                                    {.range = {"k", ""},
                                     .after = 5,
                                     .max_connection = upstream::kAnyConnection,
-                                    .shared = true},
+                                    .sharing = FeedStreams::Sharing::kOthers},
                                    consumer);
     member.rig.sim.advance(10);
   }
