@@ -13,14 +13,16 @@ constexpr size_t kMaxResting = 1024;
 constexpr double kSmoothing = 0.2;
 // Savings beyond this and the mirror's own size lapse, so that it notices when its use changes.
 constexpr size_t kMaxCreditBytes = size_t{4} << 20;
-constexpr auto kMaxDebtBytes = static_cast<int64_t>(kSmallBytes);
+// Watchers save their bytes only when their clients take them, some time after the mirror has.
+constexpr size_t kMaxUndeliveredBytes = size_t{8} << 20;
+// A mirror is in use once it has served this fraction of its size, or if it is small.
+constexpr size_t kUsedShare = 4;
 
 constexpr std::string_view kIdle = "idle";
 constexpr std::string_view kLarge = "large";
 constexpr std::string_view kHot = "hot";
 constexpr std::string_view kDenied = "denied";
 constexpr std::string_view kNoRoom = "room";
-constexpr std::string_view kWithin = "within";
 constexpr std::string_view kOld = "old";
 constexpr std::string_view kCredentials = "credentials";
 constexpr std::string_view kHistory = "history";
@@ -33,16 +35,6 @@ bool is_loading(const Mirror& mirror) { return mirror.automatic() && mirror.stor
 
 bool has_bound_watchers(const Mirror& mirror) {
   return mirror.binds_watchers() && mirror.watchers() > 0;
-}
-
-// Why an automatic mirror cannot serve; "" if it can.
-std::string_view failure_of(const Mirror& mirror) {
-  if (!mirror.automatic()) return {};
-  if (mirror.state() == State::kTooLarge) return kLarge;
-  if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
-  if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
-  if (mirror.retired() == Retired::kNo) return {};
-  return mirror.retired() == Retired::kHistory ? kHistory : kCredentials;
 }
 
 }  // namespace
@@ -95,22 +87,13 @@ void Keeper::look() {
   mirrors_.demand.next_period();
   mirrors_.demand.loans.expire(executor_.now_ms());
   std::erase_if(resting_, [&](const Resting& one) { return one.until_ms <= executor_.now_ms(); });
-  for (size_t i = kept_.size(); i-- > 0;) {
-    const std::string_view reason = reason_to_drop(kept_[i]);
-    if (!reason.empty()) drop(i, reason);
-  }
-  for (Kept& kept : kept_) kept.in_debt = kept.balance() < -kMaxDebtBytes;
   review();
   report_obstacles();
 }
 
 void Keeper::review() {
   for (size_t i = kept_.size(); i-- > 0;) {
-    const Mirror& mirror = *kept_[i].mirror;
-    const bool hot = mirror.origin() == Origin::kReads && mirror.watchers() == 0 &&
-                     kept_[i].balance() < -kMaxDebtBytes;
-    const std::string_view failure = failure_of(mirror);
-    const std::string_view reason = failure.empty() && hot ? kHot : failure;
+    const std::string_view reason = reason_to_drop(kept_[i]);
     if (!reason.empty()) drop(i, reason);
   }
   make_room();
@@ -128,28 +111,34 @@ void Keeper::observe(Kept& kept) {
   const uint64_t more_changes = changes - std::exchange(kept.seen_changes, changes);
   kept.reads += (static_cast<double>(more_reads) - kept.reads) * kSmoothing;
   kept.changes += (static_cast<double>(more_changes) - kept.changes) * kSmoothing;
-  if (more_reads > 0 || kept.mirror->watchers() > 0) kept.used_ms = executor_.now_ms();
-  const auto credit = static_cast<int64_t>(kMaxCreditBytes + kept.mirror->store.tree_bytes());
+  // The readers of a few keys get smaller mirrors once this one has gone, but not during an outage.
+  const Mirror& mirror = *kept.mirror;
+  const uint64_t served = mirror.saved_bytes() - kept.saved_when_used;
+  const bool too_large = mirror.automatic() && upstream_.usable() &&
+                         mirror.store.tree_bytes() > kSmallBytes + kUsedShare * served;
+  if (mirror.watchers() > 0 || (more_reads > 0 && !too_large)) {
+    kept.used_ms = executor_.now_ms();
+    kept.saved_when_used += served;
+  }
+  const auto credit = static_cast<int64_t>(kMaxCreditBytes + mirror.store.tree_bytes());
   kept.written_off += std::max<int64_t>(kept.balance() - credit, 0);
 }
 
 std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   const Mirror& mirror = *kept.mirror;
   if (!mirror.automatic()) return {};
-  if (executor_.now_ms() - kept.used_ms >= mirrors_.options().idle_ms) return kIdle;
-  if (has_bound_watchers(mirror)) return {};
-  // Watchers save their bytes a moment after the mirror has received them.
-  if (kept.in_debt && kept.balance() < -kMaxDebtBytes) return kHot;
-  // Merging would send its watchers through a member.
-  if (mirror.watchers() > 0) return {};
-  for (const Kept& other : kept_) {
-    if (&other == &kept || !other.mirror->serving(/*authenticated=*/true) ||
-        other.mirror->condition().stalled())
-      continue;
-    if (mirror.origin() == Origin::kWatchers && other.mirror->automatic()) continue;
-    if (other.mirror->extent().has(mirror.extent())) return kWithin;
-  }
-  return {};
+  if (mirror.state() == State::kTooLarge) return kLarge;
+  if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
+  if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
+  if (mirror.retired() == Retired::kHistory) return kHistory;
+  if (mirror.retired() == Retired::kCredentials) return kCredentials;
+  const uint64_t unused_ms = executor_.now_ms() - kept.used_ms;
+  if (unused_ms >= mirrors_.options().idle_ms && mirror.watchers() == 0) return kIdle;
+  // Watchers take a moment to move to a new mirror.
+  const bool watched =
+      mirror.watchers() > 0 || (mirror.origin() == Origin::kWatchers && unused_ms < 2 * kLookMs);
+  const auto max_debt = static_cast<int64_t>(watched ? kMaxUndeliveredBytes : kSmallBytes);
+  return kept.balance() < -max_debt && !has_bound_watchers(mirror) ? kHot : std::string_view();
 }
 
 // A feed checks its size only when it receives something, which an idle one may never do.

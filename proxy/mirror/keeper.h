@@ -3,14 +3,13 @@
 //
 // An automatic mirror is dropped for one of these reasons:
 //
-//   idle         nobody has read or watched it for MirrorsOptions::idle_ms
+//   idle         for MirrorsOptions::idle_ms, nobody has watched it or read a fair part of it
 //   large        it exceeds Mirrors::room_for(), or the bytes that its candidate allows
 //   hot          it has cost the members kSmallBytes more than it has saved them
 //   denied       neither the proxy nor a lender may read all of it
 //   credentials  it has stopped for lack of a loan, or authentication was disabled
 //   history      its watch cannot resume, because the revision has been compacted
 //   room         there are too many, or they are too large together, and it is the least used
-//   within       a larger one has its keys
 //   old          members before 3.4.31 and 3.5.13 do not report progress reliably
 //
 // After large, hot, denied and room, the range is forwarded for kRestMs.
@@ -57,10 +56,10 @@ class Keeper {
     std::unique_ptr<DiskCopy> copy;  // may be null
     bool busy = false;  // it was made from the census
     uint64_t used_ms = 0;
+    uint64_t saved_when_used = 0;
     uint64_t seen_reads = 0;
     uint64_t seen_changes = 0;
     int64_t written_off = 0;  // savings that no longer count
-    bool in_debt = false;     // at the last look
     double reads = 0;  // a second, of late
     double changes = 0;
 

@@ -59,10 +59,8 @@ struct Metrics {
             "gatehouse_proxy_mirrors_dropped_total",
             "Automatic mirrors dropped, by reason: idle (unused), hot (costs more than it saves), "
             "large (over the size limit), room (evicted for a busier one), denied (neither the "
-            "proxy "
-            "nor the client may read all of it), credentials (those that fed it no longer apply), "
-            "history (its watch cannot resume), "
-            "within (covered by a larger mirror), old (the members' release).",
+            "proxy nor the client may read all of it), credentials (those that fed it no longer "
+            "apply), history (its watch cannot resume), old (the members' release).",
             {"reason"})),
         copies_failed(registry.counter("gatehouse_proxy_mirror_copies_failed_total",
                                        "Mirrors that could not be written to --mirror-dir, or read "
