@@ -15,11 +15,13 @@ inline env::PeerInfo peer_for(const env::PeerInfo& client) {
   return {.address = client.address, .alpn = std::string(kGatewayProtocol)};
 }
 
+inline bool is_rest(const env::PeerInfo& peer) { return peer.alpn.starts_with(kGatewayProtocol); }
+
 // Names the calls whose reads must not go back in time: those of one gRPC connection, or all REST
 // calls, because a REST client may use a new connection for each request.
 inline const std::string& session_of(const env::PeerInfo& peer) {
   static const std::string rest;
-  return peer.alpn.starts_with(kGatewayProtocol) ? rest : peer.address;
+  return is_rest(peer) ? rest : peer.address;
 }
 
 }  // namespace gatehouse::gateway

@@ -87,11 +87,11 @@ void Mirror::set_verified(uint64_t doubts) {
 }
 
 void Mirror::mark() {
-  for (HighWater* each : {&written_, &wanted_, &raft_term_}) each->mark();
+  for (HighWater* each : {&written_, &wanted_, &rest_floor, &raft_term_}) each->mark();
 }
 
 void Mirror::settle(const etcd::ResponseHeader& cluster) {
-  for (HighWater* each : {&written_, &wanted_}) each->settle(cluster.revision);
+  for (HighWater* each : {&written_, &wanted_, &rest_floor}) each->settle(cluster.revision);
   raft_term_.settle(static_cast<int64_t>(cluster.raft_term));
 }
 

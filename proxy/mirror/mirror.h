@@ -62,6 +62,7 @@ class Mirror {
   Retired retired() const { return retired_.load(); }
 
   Store store;
+  HighWater rest_floor;  // the revision of the last event for any REST client
 
   Condition condition() const;
   State state() const { return condition().state(); }

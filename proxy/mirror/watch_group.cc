@@ -237,10 +237,15 @@ void WatchGroup::set_header(int64_t revision) {
   frames_.set_header(mirror_.header(revision));
 }
 
+void WatchGroup::begin_events(Watcher& watcher, int64_t revision) {
+  watcher.got_events = true;
+  watcher.sent = revision;
+  if (mirror_.has_events_up_to(revision)) watcher.owner->on_events(revision);
+}
+
 // Sends the frames from the watcher's place on.
 void WatchGroup::deliver(Watcher& watcher) {
-  watcher.got_events = true;
-  watcher.sent = header_revision_;
+  begin_events(watcher, header_revision_);
   metrics_.events_out.add(frames_.count_from(watcher.next));
   const auto send = [&](std::string_view response) {
     sent_bytes_ += response.size();
@@ -309,8 +314,7 @@ bool WatchGroup::catch_up(Watcher& watcher) {
   if (!frames_.empty()) deliver(watcher);
   if (large_) {
     read_.from = 0;
-    watcher.got_events = true;
-    watcher.sent = read_.done;
+    begin_events(watcher, read_.done);
     metrics_.events_out.add(large_->events());
     sent_bytes_ += large_->bytes();
     watcher.owner->send_large(std::move(large_));

@@ -42,6 +42,8 @@ class WatchOwner {
   virtual bool can_send() const = 0;
   // Later events are kept back too. After raising it, the owner unparks its watchers.
   virtual int64_t ceiling() const { return INT64_MAX; }
+  // Events up to this revision are about to be sent.
+  virtual void on_events(int64_t /*revision*/) {}
   // One encoded etcdserverpb.WatchResponse. Must not call back into a group.
   virtual void send(std::string_view response) = 0;
   // The same for a large one. can_send() is false until all of it has been sent.
@@ -133,6 +135,7 @@ class WatchGroup {
   // See Mirror::partial_watchers().
   bool is_partial(const Watcher& watcher) const;
   void set_header(int64_t revision);
+  void begin_events(Watcher& watcher, int64_t revision);
   void deliver(Watcher& watcher);
 
   Mirror& mirror_;

@@ -87,6 +87,7 @@ class Range : public rpc::ServerHandler,
     if (query_.serializable) {
       needed_ =
           std::max(reader_.floor_of(gateway::session_of(call_.peer())), mirror_->written(now_ms));
+      if (gateway::is_rest(call_.peer())) needed_ = std::max(needed_, mirror_->rest_floor.get());
     } else if (mirror_->automatic() && !concurrent_) {
       worth_probe_ =
           bounded_ || rows_exceed(mirror_->store.view()->tree, query_, mirror::kSmallBytes);

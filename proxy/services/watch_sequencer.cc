@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "etcd/errors.h"
+#include "etcd/gateway/peer.h"
 
 namespace gatehouse::services {
 
@@ -71,6 +72,16 @@ void WatchSequencer::resume() {
     }
   }
   host_.on_ready();
+}
+
+// The client may now read another key that the same transaction has written.
+void WatchSequencer::on_events(int64_t revision) {
+  if (std::exchange(last_event_, revision) == revision) return;
+  reader_.raise_floor(gateway::session_of(call_.peer()), revision);
+  if (!gateway::is_rest(call_.peer())) return;
+  // Its read comes over another connection, which may belong to another loop.
+  const std::shared_ptr<const mirror::MirrorList> mirrors = reader_.mirrors().list();
+  for (const auto& mirror : *mirrors) mirror->rest_floor.note(revision);
 }
 
 // ---- Creation and cancellation

@@ -149,6 +149,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void send_large(std::unique_ptr<mirror::LargeResponse> response) override {
     output_.send_large(std::move(response));
   }
+  void on_events(int64_t revision) override;
   void on_advanced() override;
   void on_idle(mirror::Watcher& watcher) override;
   void on_left(mirror::Watcher& watcher) override;
@@ -161,6 +162,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void on_member_ended(int64_t id) override { slots_.erase(id); }
   void on_member_event(std::string_view key, int64_t revision) override {
     reader_.note_event(key, revision);
+    on_events(revision);
   }
   void on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) override;
   void on_member_sent(int64_t id, int64_t revision) override;
@@ -208,6 +210,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   std::map<int64_t, Slot> slots_;
   int64_t next_id_ = 0;
   size_t mirrored_ = 0;
+  int64_t last_event_ = 0;   // the revision of the last one that was sent
   std::list<Queued> queue_;  // empty, or it begins with a forwarded request
   client_memory::StandingHold queue_memory_;
   WatchOutput output_;
