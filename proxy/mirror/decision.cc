@@ -35,6 +35,7 @@ bool can_catch_up(const Facts& f) {
 
 Decision decide_watch(const Facts& f) {
   if (!f.can_reach) return forward(Forwarded::kOld);
+  if (!f.fits) return forward(Forwarded::kUnsupported);
   // A member accepts a watcher in one round trip. It then moves to the mirror.
   if (f.automatic && f.member_answers) return forward(Forwarded::kLinearizable);
   return {f.permission == Permission::kUnchecked ? Action::kAuthorize : Action::kProbe};

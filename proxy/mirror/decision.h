@@ -34,6 +34,7 @@ struct Facts {
   // The request.
   Request request = Request::kSerializable;
   Permission permission = Permission::kAnonymous;
+  bool fits = true;  // of a watcher: the mirror has its start, and takes its range and filters
   bool requires_leader = false;
   bool older = false;        // it asks for a past revision
   bool worth_probe = false;  // a probe costs the members much less than its response

@@ -34,6 +34,7 @@ class Demand {
   static constexpr uint64_t kPeriodsToFade = 10;
 
   enum class Use : uint8_t {
+    kNone,              // it is no reason for a mirror
     kLinearizableRead,  // needs a member anyway, so it counts only if it is large and frequent
     kConcurrentRead,    // linearizable too, but it could share a probe: counts if it is frequent
     kPartialRead,       // with a limit, or without the values

@@ -235,10 +235,11 @@ void Mirrors::publish(MirrorList::Items mirrors) {
 
 void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t bytes, Mirror* found,
                              const rpc::Metadata& metadata, uint64_t now_ms) {
-  if (!options_.automatic) return;
+  const bool authentication_is_off =
+      found != nullptr && found->state() == State::kGuarded && credentials_in(metadata).empty();
+  if (authentication_is_off) found->note_anonymous_client();
+  if (!options_.automatic || use == Demand::Use::kNone) return;
   if (found != nullptr && found->automatic()) {
-    const bool authentication_is_off =
-        found->state() == State::kGuarded && credentials_in(metadata).empty();
     if (found->condition().supply == Supply::kRefused || authentication_is_off) {
       found->retire(Retired::kCredentials);
       demand.keeper.ring();

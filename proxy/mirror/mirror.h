@@ -161,7 +161,7 @@ class Mirror {
   // How much it is used: range requests that it has answered, and watchers that it feeds now.
   void count_reads(uint64_t more) { reads_.fetch_add(more, std::memory_order_relaxed); }
   uint64_t reads() const { return reads_.load(std::memory_order_relaxed); }
-  // Whether it has had to pass an anonymous client on to a member, since that was last asked.
+  // Whether a member has served an anonymous client that it would not, since that was last asked.
   void note_anonymous_client() { anonymous_client_.store(true, std::memory_order_relaxed); }
   bool had_anonymous_client() { return anonymous_client_.exchange(false); }
   void count_watchers(int64_t more) { watchers_.fetch_add(more, std::memory_order_relaxed); }

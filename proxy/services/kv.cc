@@ -240,7 +240,6 @@ class Range : public rpc::ServerHandler,
     if (decision.action == mirror::Action::kForward) {
       // Otherwise the client's next read would find the mirror behind again.
       if (decision.reason == Forwarded::kStale) mirror_->want(needed_);
-      if (decision.reason == Forwarded::kUnauthorized) mirror_->note_anonymous_client();
       return forward(decision);
     }
     if (started_us_ == 0) started_us_ = reader_.executor().now_us();
@@ -298,9 +297,9 @@ class Range : public rpc::ServerHandler,
     return reader_.mirrors().demand.obstacle(query_.range()).value_or(Forwarded::kUnmirrored);
   }
 
-  std::optional<mirror::Demand::Use> use_of_a_mirror() const {
+  mirror::Demand::Use use_of_a_mirror() const {
     using Use = mirror::Demand::Use;
-    if (query_.revision != 0) return std::nullopt;
+    if (query_.revision != 0) return Use::kNone;
     if (!query_.serializable && !rpc::find(call_.metadata(), kMaxStaleness)) {
       return concurrent_ ? Use::kConcurrentRead : Use::kLinearizableRead;
     }

@@ -142,15 +142,16 @@ class WatchCall final : public rpc::ServerHandler,
     // Releases differ in what they do with an empty range or a negative start.
     if (request.start < 0 || empty || !sequencer_.idle()) return pass_pending();
     mirror_ = service_.reader_.find(range);
-    if (mirror_ == nullptr || !may_begin(*mirror_, request, request.start)) return pass_pending();
+    if (mirror_ == nullptr) return pass_pending();
     const mirror::Decision decision =
         mirror::decide({.condition = mirror_->condition(),
                         .automatic = mirror_->automatic(),
+                        .can_reach = mirror_->can_reach(),
                         .member_answers = service_.reader_.member_answers(),
                         .request = mirror::Request::kWatch,
                         .permission = authenticated_ ? mirror::Permission::kUnchecked
-                                                     : mirror::Permission::kAnonymous});
-    if (decision.reason == mirror::Forwarded::kUnauthorized) mirror_->note_anonymous_client();
+                                                     : mirror::Permission::kAnonymous,
+                        .fits = fits(*mirror_, request, request.start)});
     if (decision.action == mirror::Action::kForward) return pass_pending();
     if (decision.action == mirror::Action::kAuthorize) {
       return service_.authorizer_.ask(call_.metadata(), *mirror_, range, /*serializable=*/false,
@@ -175,11 +176,13 @@ class WatchCall final : public rpc::ServerHandler,
     proceed();
   }
 
-  bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
-    return mirror.serving(authenticated_) &&
-           service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end},
+  bool fits(Mirror& mirror, const WatchCreate& request, int64_t start) {
+    return service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end},
                                                     request.filtered()) &&
-           mirror.can_reach() && service_.group_of(mirror).reaches(start);
+           service_.group_of(mirror).reaches(start);
+  }
+  bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {
+    return mirror.serving(authenticated_) && mirror.can_reach() && fits(mirror, request, start);
   }
 
   // mirror::Reader::Waiter

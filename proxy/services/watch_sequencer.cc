@@ -195,10 +195,12 @@ std::optional<int64_t> WatchSequencer::on_member_created(const WatchCreate& requ
 }
 
 void WatchSequencer::on_member_accepted(const WatchCreate& request) {
-  if (request.filtered()) return;  // a mirror would receive the events that it does not want
+  using Use = mirror::Demand::Use;
   const mirror::KeyRange range{request.key, request.range_end};
-  reader_.mirrors().note_forwarded(mirror::Demand::Use::kWatch, range, 0, reader_.find(range),
-                                   call_.metadata(), reader_.executor().now_ms());
+  // A mirror would receive the events that a filter drops.
+  reader_.mirrors().note_forwarded(request.filtered() ? Use::kNone : Use::kWatch, range, 0,
+                                   reader_.find(range), call_.metadata(),
+                                   reader_.executor().now_ms());
 }
 
 void WatchSequencer::on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) {
