@@ -169,8 +169,9 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   mirror_.count_changes(1);
   copy_.reset();
   pause_ms_ = 0;
-  LOG_INFO(upstream_.logger(), "mirror is loaded", {"prefix", mirror_.prefix()},
-           {"revision", revision}, {"keys", count});
+  GATEHOUSE_LOG(upstream_.logger(), mirror_.automatic() ? log::Level::kDebug : log::Level::kInfo,
+                "mirror is loaded", {"prefix", mirror_.prefix()}, {"revision", revision},
+                {"keys", count});
   watch_as(caller);
   check();
   mirrors_.demand.keeper.ring();
@@ -279,7 +280,7 @@ void Feed::pause(std::string_view why) {
   pause_ms_ = std::clamp(pause_ms_ * 2, kFirstPauseMs, hurry ? kWatchersPauseMs : kLongestPauseMs);
   if (!denial_logged_) {
     LOG_WARN_LIMITED(upstream_.logger(), "mirror is not fed, trying again",
-                     {"prefix", mirror_.prefix()}, {"error", why});
+                     {"prefix", mirror_.log_name()}, {"error", why});
   }
   pause_timer_.arm(pause_ms_);
   if (!verifier_) answer_from_disk();
@@ -361,7 +362,7 @@ void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
   if (replaced) {
     LOG_WARN(upstream_.logger(),
              "the cluster's history differs from the mirror's, as after a restore; reloading",
-             {"prefix", mirror_.prefix()}, {"mirror-revision", mirror_.store.revision()},
+             {"prefix", mirror_.log_name()}, {"mirror-revision", mirror_.store.revision()},
              {"delay", std::chrono::milliseconds(delay_ms)});
     metrics_.histories_lost.add();
     ++histories_lost_;

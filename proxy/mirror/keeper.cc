@@ -191,9 +191,9 @@ bool Keeper::settle(const Demand::Candidate& candidate) {
   kept.busy = candidate.busy_count > 0;
   kept.reads = candidate.busy_count / Demand::kPeriodsToFade;  // as expected
   metrics_.made.with({origin_name(origin)}).add();
-  LOG_INFO(upstream_.logger(), "started mirroring a frequently read range",
-           {"prefix", candidate.extent.prefix}, {"one-key", candidate.extent.one_key},
-           {"for", origin_name(origin)});
+  LOG_DEBUG(upstream_.logger(), "started mirroring a frequently read range",
+            {"prefix", candidate.extent.prefix}, {"one-key", candidate.extent.one_key},
+            {"for", origin_name(origin)});
   return true;
 }
 
@@ -264,8 +264,8 @@ void Keeper::drop(size_t at, std::string_view reason) {
   mirror->set_condition({.supply = Supply::kRefused}, executor_.now_ms());
   mirrors_.remove(*mirror);
   metrics_.dropped.with({reason}).add();
-  LOG_INFO(upstream_.logger(), "stopped mirroring a range", {"prefix", mirror->prefix()},
-           {"one-key", mirror->extent().one_key}, {"reason", reason});
+  LOG_DEBUG(upstream_.logger(), "stopped mirroring a range", {"prefix", mirror->prefix()},
+            {"one-key", mirror->extent().one_key}, {"reason", reason});
   const uint64_t until_ms = executor_.now_ms() + kRestMs;
   if (reason == kOld) old_until_ms_ = until_ms;
   for (const Forwarded lasting :

@@ -93,7 +93,7 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
   // If the call is refused, the other checks have to do.
   if (status.ok() && !sources_.confirm(response)) {
     LOG_INFO(upstream_.logger(), "a source of the mirror was replaced; comparing its contents",
-             {"prefix", mirror_.prefix()});
+             {"prefix", mirror_.log_name()});
     mirror_.doubt();
     return schedule_comparison();
   }
