@@ -49,7 +49,9 @@ class Mirror {
   const Extent& extent() const { return extent_; }
   const std::string& prefix() const { return extent_.prefix; }
   // The prefix, unless clients have chosen it: not every reader of the log may see their keys.
-  std::string_view log_name() const { return automatic() ? "(automatic)" : prefix().c_str(); }
+  std::string_view log_name() const {
+    return automatic() ? "(automatic)" : std::string_view(prefix());
+  }
   KeyRange range() const { return {key_, end_}; }
   bool whole() const { return extent_.prefix.empty(); }
   Origin origin() const { return origin_; }

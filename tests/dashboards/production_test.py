@@ -103,7 +103,7 @@ class Production(SetupCase):
                          'gatehouse_proxy_mirrors_dropped_total{reason="denied"} > 10',
                          'gatehouse_proxy_mirrors_dropped_total{reason="idle"} > 10'):
             self.assertTrue(self.series(evidence), evidence)
-        self.assertGreater(proxies[0].log().count('"mirror is loaded","prefix":"/app/'), 10)
+        self.assertNotIn("/app/", proxies[0].log())
         self.assertEqual(self.series('count_over_time(ALERTS{alertstate="firing"}[1h])'), [])
         self.assertEqual(self.series("time() - ALERTS_FOR_STATE > 480"), [], "these would fire in a longer run")
 

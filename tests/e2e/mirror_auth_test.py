@@ -232,6 +232,13 @@ class MirrorAuth:
         wait_for(lambda: self.state() == "serving", "the mirror to be everybody's again")
         self.assertEqual(outcome(lambda: proxy.range("/b/2")), [b"/b/2"])
 
+    def test_anonymous_watchers_alone_reopen_the_mirror(self):
+        proxy = self.guarded()
+        self.root.call(AUTH + "AuthDisable", b"")
+        watch = proxy.watch()
+        self.assertFalse(watch.create("/a/", "/a0").canceled)
+        wait_for(lambda: self.count("gatehouse_proxy_watchers", source="mirror") == 1, "the watcher to move to the mirror")
+
     def test_no_anonymous_request_is_refused_while_no_client_is_anonymous(self):
         def reads(**labels):
             return support.total(support.metrics(self.cluster.members[0].health_port, "/metrics"), "grpc_server_handled_total",

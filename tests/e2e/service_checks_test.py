@@ -170,7 +170,7 @@ class Checks(AgentCase):
         index = self.raft_index()
         self.assertEqual([beat("-u", "host:pw") for _ in range(5)], [200] * 5)
         self.assertEqual(self.raft_index(), index)
-        self.assertNotIn("started mirroring", proxy.log())
+        self.assertEqual(support.total(support.metrics(proxy.port), "gatehouse_proxy_mirrors_made_total"), 0)
         self.etcd.members[0].pause()
         self.addCleanup(self.etcd.members[0].resume)
         self.assertEqual(beat("-u", "host:pw"), 200)

@@ -115,11 +115,15 @@ TEST(Decide, Table) {
       {{linearizable, probed, behind, outage}, "forward stale"},
       {{linearizable, automatic}, "forward linearizable"},
       {{linearizable, automatic, large}, "probe"},
+      {{linearizable, automatic, is(&Facts::concurrent)}, "probe"},
+      {{linearizable, automatic, is(&Facts::concurrent), guarded, token}, "authorize"},
       {{linearizable, automatic, large, unproven}, "forward loading"},
       {{linearizable, automatic, large, probed, behind, is(Supply::kBacklog)}, "forward stale"},
       // New watchers.
       {{watch}, "probe"},
       {{watch, guarded, token}, "authorize"},
+      {{watch, guarded}, "forward unauthorized"},
+      {{watch, is(&Facts::fits, false)}, "forward unsupported"},
       {{watch, old_members}, "forward old"},
       {{watch, automatic}, "forward linearizable"},
       {{watch, automatic, outage}, "probe"},
@@ -140,9 +144,10 @@ TEST(Decide, Properties) {
             .request = static_cast<Request>(random() % 3),
             .permission = static_cast<Permission>(random() % 3)};
     if (!f.condition.valid()) continue;
-    for (bool* fact : {&f.automatic, &f.borrowed, &f.can_reach, &f.rested, &f.unconfirmed,
-                       &f.expired, &f.member_answers, &f.disputed, &f.requires_leader, &f.older,
-                       &f.worth_probe, &f.probed, &f.behind, &f.lacks_write, &f.may_wait}) {
+    for (bool* fact :
+         {&f.automatic, &f.borrowed, &f.can_reach, &f.rested, &f.unconfirmed, &f.expired,
+          &f.member_answers, &f.disputed, &f.requires_leader, &f.older, &f.worth_probe,
+          &f.concurrent, &f.fits, &f.probed, &f.behind, &f.lacks_write, &f.may_wait}) {
       *fact = random() % 2 == 0;
     }
     const Decision decision = decide(f);

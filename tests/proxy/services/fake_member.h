@@ -92,6 +92,7 @@ class FakeMember {
   int64_t revision = 1;
   uint64_t cluster_id = 77;
   uint64_t member_id = 1;
+  uint64_t term = 2;
   std::string version = "3.7.1";
   bool denies = false;
   std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
@@ -331,7 +332,7 @@ class FakeMember {
     header->set_cluster_id(cluster_id);
     header->set_member_id(member_id);
     header->set_revision(revision);
-    header->set_raft_term(2);
+    header->set_raft_term(term);
   }
 
   void range(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse& response) {

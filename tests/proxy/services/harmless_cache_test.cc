@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/prefix.h"
+#include "proxy/mirror/history_check.h"
 #include "tests/proxy/services/distant_member.h"
 
 namespace gatehouse::services {
@@ -93,6 +94,93 @@ TEST_F(HarmlessCache, ARestoreCancelsWatchersThatHaveContinued) {
   const Recorder& after = read("/w/k", "", /*serializable=*/true);
   round_trips(after, 1);
   EXPECT_EQ(value_of(after), "restored");
+}
+
+TEST_F(HarmlessCache, ARestoreLowersTheTermWhetherOrNotTheKeysDiffer) {
+  member.term = 9;
+  for (const char* key : {"/k", "/m/k"}) member.put(key, "v");
+  attract("/k");
+  for (const bool differs : {false, true}) {
+    rig.network.reset_all(testing::kMember);
+    --member.term;
+    if (differs) {
+      member.revision -= 2;
+      for (const char* key : {"/k", "/m/k"}) member.put(key, "restored");
+    }
+    rig.sim.advance(8000);
+    for (const char* key : {"/k", "/m/k"}) {
+      const Recorder& cached = read(key, "", /*serializable=*/true);
+      ASSERT_EQ(round_trips(cached, 1), 0U);
+      EXPECT_EQ(mirror::header_of(cached.messages[0]).raft_term, member.term) << key;
+    }
+  }
+}
+
+TEST_F(HarmlessCache, OldValuesAreKeptOnlyForWatchersThatNeedThem) {
+  const std::vector<Recorder*> watchers{&watcher("/k"), &watcher("/k")};
+  for (int i = 0; i < 200; ++i) {
+    member.put("/k", std::string(100'000, 'v'));
+    rig.sim.advance(i < 150 ? 50 : 0);  // it ends with a burst that exceeds the spare window
+  }
+  rig.sim.advance(3000);
+  EXPECT_EQ(proxy->metrics.mirror_watchers.value(), 2);
+  EXPECT_EQ(proxy->metrics.slow_left.value(), 0U);
+  EXPECT_EQ(proxy->metrics.events_out.value(), 400U);
+  EXPECT_LT(proxy->mirrors.bytes(), 1'300'000U);
+}
+
+TEST_F(HarmlessCache, QuietPrefixesShareOneProgressRequest) {
+  for (int i = 0; i < 100; ++i) {
+    const std::string prefix = "/w/" + std::to_string(i / 2) + "/";
+    watcher(prefix, prefix_end(prefix));
+  }
+  ASSERT_EQ(proxy->metrics.mirror_watchers.value(), 100);
+  const int before = member.progress_requests;
+  for (int i = 0; i < 100; ++i) {
+    member.put("/elsewhere", "v");
+    rig.sim.advance(100);
+  }
+  EXPECT_LE(member.progress_requests - before, 2 * 10);  // each second, with that of /m/
+}
+
+TEST_F(HarmlessCache, APollerDoesNotKeepTheMirrorOfADump) {
+  add_huge_keys("/d/");
+  member.put("/d/small", "v");
+  for (int i = 0; i < 2; ++i) round_trips(read("/d/", "/d0", /*serializable=*/true), 1);
+  rig.sim.advance(10'000);
+  ASSERT_GT(proxy->mirrors.bytes(), 40 * kHuge);
+  for (uint64_t ms = 0; ms < proxy->mirrors.options().idle_ms + 10'000; ms += 1000) {
+    read("/d/small", "", /*serializable=*/true);
+    rig.sim.advance(1000);
+  }
+  EXPECT_LT(proxy->mirrors.bytes(), kHuge);
+  EXPECT_EQ(round_trips(read("/d/small", "", /*serializable=*/true), 1), 0U);
+}
+
+TEST_F(HarmlessCache, ALargeMirrorStaysForItsPollerDuringAnOutage) {
+  member.put("/d/large", std::string(kHuge, 'v'));
+  member.put("/d/small", "v");
+  attract("/d/", "/d0");
+  rig.hosts.at(testing::kMember)->stop_listening();
+  rig.network.reset_all(testing::kMember);
+  for (uint64_t ms = 0; ms < 2 * proxy->mirrors.options().idle_ms; ms += 10'000) {
+    const Recorder& cached = read("/d/small", "", /*serializable=*/true);
+    rig.sim.advance(10'000);
+    ASSERT_EQ(value_of(cached), "v");
+  }
+}
+
+TEST_F(HarmlessCache, TheLogDoesNotNameTheKeysThatClientsRead) {
+  member.put("/secret", "v");
+  attract("/secret");
+  rig.network.reset_all(testing::kMember);
+  rig.sim.advance(proxy->mirrors.options().idle_ms + 2000);
+  ASSERT_EQ(proxy->metrics.dropped.with({"idle"}).value(), 1U);
+  for (const std::string& line : proxy->log.lines()) {
+    EXPECT_TRUE(line.find("/secret") == std::string::npos ||
+                line.find("debug") != std::string::npos)
+        << line;
+  }
 }
 
 TEST_F(HarmlessCache, AMixtureOfTwoHistoriesIsNotServedInAnOutage) {
@@ -290,6 +378,22 @@ TEST_F(HarmlessCache, AReadIsNotOlderThanAnEventFromAnotherMirror) {
   const Recorder& after = read("/m/k", "", /*serializable=*/true);
   round_trips(after, 1);
   EXPECT_EQ(value_of(after), "new");
+}
+
+TEST_F(HarmlessCache, AReadOfAnotherKeyIsNotOlderThanAnEvent) {
+  member.put("/config", "old");
+  attract("/config");
+  member.delay_stream_of("/config", 80);
+  // The first watcher is forwarded, and the second is fed by a mirror.
+  for (const std::string name : {"/forwarded", "/m/version"}) {
+    const Recorder& version = watcher(name);
+    member.put("/config", name);
+    member.put(name, "v");
+    round_trips(version, 2);
+    const Recorder& after = read("/config", "", /*serializable=*/true);
+    round_trips(after, 1);
+    EXPECT_EQ(value_of(after), name);
+  }
 }
 
 TEST_F(HarmlessCache, AReadDoesNotJoinOneThatIsOlderThanAnEvent) {
