@@ -123,7 +123,6 @@ class Feed final : private rpc::ClientHandler,
 
   // rpc::ClientHandler, of the watch
   void on_message(std::string_view response) override { on_part(response, 0); }
-  bool accepts_parts() const override { return true; }
   void on_part(std::string_view bytes, size_t remaining) override;
   void on_finish(const rpc::CallResult& result) override;
   bool must_hold(std::string_view response) const;

@@ -27,7 +27,7 @@ inline constexpr std::array<std::string_view, 12> kForwardedNames{
     "unmirrored", "linearizable", "loading",      "large", "hot",      "room",
     "denied",     "old",          "unauthorized", "stale", "revision", "unsupported"};
 
-inline std::string_view name_of(Forwarded reason) {
+constexpr std::string_view name_of(Forwarded reason) {
   return kForwardedNames[static_cast<size_t>(reason)];
 }
 

@@ -18,14 +18,11 @@ constexpr size_t kMaxUndeliveredBytes = size_t{8} << 20;
 // A mirror is in use once it has served this fraction of its size, or if it is small.
 constexpr size_t kUsedShare = 4;
 
-constexpr std::string_view kIdle = "idle";
-constexpr std::string_view kLarge = "large";
-constexpr std::string_view kHot = "hot";
-constexpr std::string_view kDenied = "denied";
-constexpr std::string_view kNoRoom = "room";
-constexpr std::string_view kOld = "old";
-constexpr std::string_view kCredentials = "credentials";
-constexpr std::string_view kHistory = "history";
+constexpr std::string_view kLarge = name_of(Forwarded::kLarge);
+constexpr std::string_view kHot = name_of(Forwarded::kHot);
+constexpr std::string_view kDenied = name_of(Forwarded::kDenied);
+constexpr std::string_view kNoRoom = name_of(Forwarded::kRoom);
+constexpr std::string_view kOld = name_of(Forwarded::kOld);
 
 Origin origin_of(const Demand::Candidate& candidate) {
   return candidate.watched ? Origin::kWatchers : Origin::kReads;
@@ -130,10 +127,10 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   if (mirror.state() == State::kTooLarge) return kLarge;
   if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
   if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
-  if (mirror.retired() == Retired::kHistory) return kHistory;
-  if (mirror.retired() == Retired::kCredentials) return kCredentials;
+  if (mirror.retired() == Retired::kHistory) return "history";
+  if (mirror.retired() == Retired::kCredentials) return "credentials";
   const uint64_t unused_ms = executor_.now_ms() - kept.used_ms;
-  if (unused_ms >= mirrors_.options().idle_ms && mirror.watchers() == 0) return kIdle;
+  if (unused_ms >= mirrors_.options().idle_ms && mirror.watchers() == 0) return "idle";
   // Watchers take a moment to move to a new mirror.
   const bool watched =
       mirror.watchers() > 0 || (mirror.origin() == Origin::kWatchers && unused_ms < 2 * kLookMs);

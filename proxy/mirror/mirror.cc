@@ -1,6 +1,7 @@
 #include "proxy/mirror/mirror.h"
 
 #include <algorithm>
+#include <array>
 
 #include "common/base/check.h"
 #include "common/base/prefix.h"
@@ -9,15 +10,8 @@
 namespace gatehouse::mirror {
 
 std::string_view origin_name(Origin origin) {
-  switch (origin) {
-    case Origin::kConfigured:
-      return "configured";
-    case Origin::kReads:
-      return "reads";
-    case Origin::kWatchers:
-      return "watchers";
-  }
-  return "";
+  static constexpr std::array<std::string_view, 3> kNames{"configured", "reads", "watchers"};
+  return kNames[static_cast<size_t>(origin)];
 }
 
 Mirror::Mirror(Extent extent, Origin origin)

@@ -42,7 +42,7 @@ Store::~Store() { reset(Tree(), 0); }
 void Store::reset(Tree tree, int64_t revision, bool new_history) {
   std::vector<EntryRef> old;
   old.reserve(tree_.size());
-  tree_.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, [&](const Entry& entry) {
+  tree_.visit(etcd::kAllKeys, [&](const Entry& entry) {
     old.emplace_back(entry);
     return true;
   });
@@ -57,7 +57,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   unrecorded_.clear();
   tree_ = std::move(tree);
   record_bytes_ = 0;
-  tree_.visit({std::string_view("\0", 1), std::string_view("\0", 1)}, [&](const Entry& entry) {
+  tree_.visit(etcd::kAllKeys, [&](const Entry& entry) {
     entry.charge(0);  // it may have been dropped before
     record_bytes_ += Entry::overhead() + entry.record().size() + kAllocation;
     return true;

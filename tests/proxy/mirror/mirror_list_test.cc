@@ -67,8 +67,8 @@ TEST(Mirror, AWriteIsAwaitedWhileTheMembersCanTellOfIt) {
   EXPECT_TRUE(mirror.awaits_change(kLater - 1));
   EXPECT_FALSE(mirror.awaits_change(kLater)) << "reads go on while no member answers";
 
-  mirror.mark_revisions();
-  mirror.settle_revisions(0);
+  mirror.mark();
+  mirror.settle({});
   EXPECT_EQ(mirror.written(kNow), 0);
 }
 

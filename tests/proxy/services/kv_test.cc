@@ -42,7 +42,7 @@ class GuardedRead : public ::testing::Test {
           return invalid_argument("etcdserver: user name is empty");
         });
     proxy_.server.add({"etcdserverpb.KV", "Range", rpc::MethodKind::kUnary},
-                      range_factory(reader_, misses_, authorizer_));
+                      range_factory({reader_, misses_, authorizer_, concurrent_}));
     mirror::Tree tree;
     tree.put(pair_of("public", 5));
     mirror_.store.reset(std::move(tree), 5);
@@ -71,6 +71,7 @@ class GuardedRead : public ::testing::Test {
   mirror::Reader reader_{mirrors_, *member_.upstream, metrics_};
   Misses misses_{*member_.upstream, "/etcdserverpb.KV/Range", {}};
   Authorizer authorizer_{*member_.upstream, metrics_, {}};
+  ConcurrentReads concurrent_{*member_.upstream};
   rpc::testing::Host& proxy_ = member_.rig.host("proxy:1");
 };
 
