@@ -17,7 +17,7 @@ CHART = "docs/images/throughput.svg"
 MISSING = "not measured"
 
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
-FORWARDED, LARGEST, TLS = "Linearizable get through the proxy", "Largest database", "TLS"
+PROXY, LARGEST, TLS = "The proxy with default flags", "Largest database", "TLS"
 RESPONSES, DELETE, KUBERNETES = "Large responses", "Large delete", "Kubernetes"
 WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
@@ -145,10 +145,10 @@ def caching_figures(results: Results, set_up: str, load: str, proxy: str) -> lis
 
 
 def proxy_summary(results: Results) -> str:
-    proxies = ["gatehouse-proxy", results.server(FORWARDED, "etcd grpc-proxy"), results.server(FORWARDED, "HAProxy")]
+    proxies = ["gatehouse-proxy", results.server(PROXY, "etcd grpc-proxy"), results.server(PROXY, "HAProxy")]
 
-    def forwarded(label: str, load: str) -> list[str]:
-        return [label, *(median(results.figure((label, FORWARDED, load, proxy), 0, 0)) for proxy in proxies), ""]
+    def rate(label: str, load: str) -> list[str]:
+        return [label, *(median(results.figure((label, PROXY, results.server(PROXY, "etcd"), load, proxy), 0, 0)) for proxy in proxies), ""]
 
     def cached(label: str, load: str, column: int) -> list[str]:
         return [label, *(caching_figures(results, "plain", load, proxy)[column] for proxy in ("gatehouse", "etcd")), "", ""]
@@ -161,8 +161,8 @@ def proxy_summary(results: Results) -> str:
     return table(["Proxies", *proxies, "Consul"], [
         against_direct("Time as a multiple of a direct connection's, 20 ms from the members: median", statistics.median),
         against_direct("The same in the worst workload that the proxy supports", max),
-        forwarded("Forwarded gets per second, one client", "Get, 1 × 1"),
-        forwarded("Forwarded gets per second, 256 in flight", "Get, 16 × 16"),
+        rate("Gets per second in front of etcd, one client", "Get, 1 × 1"),
+        rate("Gets per second in front of etcd, 256 in flight", "Get, 16 × 16"),
         [*results.down(("Events per second to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"), 1), "", ""],
         cached("Watches on the members for 1,000 watchers of ten prefixes", "watches", 0),
         [*dns, "", "", consul],
@@ -179,12 +179,16 @@ def caching(results: Results) -> str:
                  [row(set_up, load) for set_up in SET_UPS for load in ("idle", "reads", "watches")])
 
 
-def forwarding(results: Results) -> str:
-    """One row per proxy, without the ranges."""
-    loads = ("Get, 1 × 1", "Get, 16 × 16")
-    return table(["Proxy", "1 × 1: per second", "p99, ms", "CPU, µs", "16 × 16: per second", "p99, ms", "CPU, µs"],
-                 [[proxy, *(median(cell) for load in loads for row in results.rows(FORWARDED, load, proxy) for cell in row)]
-                  for proxy, *_ in results.rows(FORWARDED, loads[0])])
+def default_flags(results: Results) -> str:
+    """One row per member and workload, and one column per proxy: its rate, and its CPU time per operation."""
+    rows = results.rows(PROXY)[2:]
+    proxies = list(dict.fromkeys(row[2] for row in rows))
+
+    def cell(*key: str) -> str:
+        return "".join(f"{median(rate)} / {median(cpu)}" for rate, _, cpu, _ in results.rows(PROXY, *key))
+
+    return table(["Member", "Workload", *proxies],
+                 [[*load, *(cell(*load, proxy) for proxy in proxies)] for load in dict.fromkeys(tuple(row[:2]) for row in rows)])
 
 
 def distance(results: Results) -> str:
@@ -224,7 +228,7 @@ def tables(results: Results) -> dict[str, str]:
     return {
         "summary": summary(results),
         "proxy_summary": proxy_summary(results),
-        "proxy": forwarding(results),
+        "proxy": default_flags(results),
         "distance": distance(results),
         "writes": writes(results),
         "caching": caching(results),
