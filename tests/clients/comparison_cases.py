@@ -37,6 +37,8 @@ FIXED = {
     "busy-siblings-slow-link": Case("busy-siblings", 3, delay_ms=20, megabits=2, members="etcd-3.7"),
     "progress-of-quiet-watch": Case("watch-quiet"),
     "read-after-event": Case("get-after-event", endpoints="leader", users="yes"),
+    "quiet-prefixes": Case("watch-quiet-prefixes", 50, 2),
+    "old-values": Case("watch-large-values"),
     "late-unlock": Case("mutex", 24, 6, fault="leader-loss", stall_ms=2500),
     "late-rest-put": Case("rest-repeated-put", 12, 12, fault="leader-frozen", stall_ms=3000),
     "long-freeze": Case("repeated-put", 12, fault="follower-frozen", stall_ms=19_000, endpoints="followers"),

@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
 """A client behind a proxy with default flags must see no error, lost lease or missing event that a direct client does not see,
-and the members must not send much more for it.
+the members must not send or receive much more for it, and the proxy must stay small.
 
 Each case (comparison_cases.py) has its own cluster. Both clients run its workload at the same time, over equal links, and
 the same fault hits both.
@@ -8,6 +8,7 @@ the same fault hits both.
 
 import argparse
 import contextlib
+import dataclasses
 import pathlib
 import random
 import shutil
@@ -25,6 +26,35 @@ MIRROR_START_S = 1.5  # lets the proxy mirror what the first passes have used; n
 SHOWN_PROBLEMS = 5
 # A range that has been read twice is loaded once more. The rest covers health checks and a mirror's first costly event.
 BYTES_FACTOR, SPARE_BYTES = 1.5, 1 << 20
+# The proxy's health checks cost a few messages per second, and each mirror costs a few to start.
+MESSAGES_FACTOR, SPARE_MESSAGES, SPARE_MESSAGES_PER_S = 1.5, 50, 10
+MESSAGES_PER_MIRROR, MAX_MIRRORS = 5, 256
+# Of the proxy's resident memory, beyond that at its start.
+SPARE_MEMORY, MEMORY_PER_ITEM, MEMORY_PER_STREAM = 24 << 20, 32 << 10, 256 << 10
+
+
+@dataclasses.dataclass(frozen=True)
+class Costs:
+    """Each list has the direct route, then the proxied one."""
+
+    sent: list[int]  # bytes from the members
+    messages: list[int]  # to them
+    memory: int  # the growth of the proxy, at its peak
+    seconds: float
+
+    def excess(self, case: Case) -> str | None:
+        if self.memory > SPARE_MEMORY + MEMORY_PER_ITEM * case.items + MEMORY_PER_STREAM * case.streams:
+            return "the proxy took too much memory"
+        if WORKLOADS[case.workload].endless:
+            return None
+        if self.sent[1] > BYTES_FACTOR * self.sent[0] + SPARE_BYTES:
+            return "the members sent more for the proxy"
+        spare = SPARE_MESSAGES + SPARE_MESSAGES_PER_S * self.seconds + MESSAGES_PER_MIRROR * min(case.items, MAX_MIRRORS)
+        return "the proxy sent more messages" if self.messages[1] > MESSAGES_FACTOR * self.messages[0] + spare else None
+
+    def __str__(self) -> str:
+        direct, proxied = (f"{sent // 1000} kB and {messages} messages" for sent, messages in zip(self.sent, self.messages, strict=True))
+        return f"{direct} directly, {proxied} proxied, {self.memory >> 20} MiB in the proxy"
 
 
 def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, stack: contextlib.ExitStack) -> RemoteCluster:
@@ -105,7 +135,7 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
     return [run.problems() for run in runs]
 
 
-def judge(case: Case, direct: list[Problem], proxied: list[Problem], sent: list[int]) -> str:
+def judge(case: Case, direct: list[Problem], proxied: list[Problem], costs: Costs) -> str:
     shared = {(problem.kind, problem.operation) for problem in direct}
     if WORKLOADS[case.workload].flawless and proxied:
         return "FAILED (the proxied client must succeed)"
@@ -113,27 +143,31 @@ def judge(case: Case, direct: list[Problem], proxied: list[Problem], sent: list[
         return "FAILED (worse behind the proxy)"
     if direct and case.fault == "none":
         return "FAILED (without a fault, the direct client must succeed)"
-    if not direct and not WORKLOADS[case.workload].endless and sent[1] > BYTES_FACTOR * sent[0] + SPARE_BYTES:
-        return "FAILED (the members sent more for the proxy)"
+    if not direct and (excess := costs.excess(case)):
+        return f"FAILED ({excess})"
     return "no worse" if proxied else "ok"
 
 
 def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) -> str | None:
     """Prints the verdict, and returns a line for a failure."""
     name = next((name for name, fixed in FIXED.items() if fixed == case), str(case))
-    began, details, sent = time.monotonic(), [], [0, 0]
+    began, details, costs = time.monotonic(), [], None
     try:
         with contextlib.ExitStack() as stack:
             remote = deploy(case, options, directory, stack)
+            proxy = remote.routes[1].proxy
+            assert proxy
+            idle_memory = cluster.memory(proxy)
             direct, proxied = exercise(case, remote, random.Random(f"{options.seed} {case}"))
-            sent = [sum(map(route.link.bytes_carried, remote.members.endpoints)) for route in remote.routes]
-        verdict = judge(case, direct, proxied, sent)
+            costs = Costs(sent=[sum(map(route.link.bytes_carried, remote.members.endpoints)) for route in remote.routes],
+                          messages=[sum(map(route.link.messages_carried, remote.members.endpoints)) for route in remote.routes],
+                          memory=cluster.memory(proxy, "VmHWM") - idle_memory, seconds=time.monotonic() - began)
+        verdict = judge(case, direct, proxied, costs)
         details = [f"    {side}: {problem}\n" for side, problems in (("direct", direct), ("proxied", proxied))
                    for problem in problems[:SHOWN_PROBLEMS]]
     except (AssertionError, OSError, cluster.StartError) as error:
         verdict = f"FAILED ({support.describe(error)})"
-    print(f"{verdict}: {name}, {time.monotonic() - began:.0f} s, {sent[0] // 1000} kB directly and {sent[1] // 1000} kB proxied",
-          "".join(details), sep="\n", end="", flush=True)
+    print(f"{verdict}: {name}, {time.monotonic() - began:.0f} s, {costs or 'not measured'}", "".join(details), sep="\n", end="", flush=True)
     if verdict.startswith("FAILED"):
         return f"{directory.name}: tests/clients/comparison_test.py --seed {options.seed} {name}"
     shutil.rmtree(directory)

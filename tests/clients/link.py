@@ -44,3 +44,7 @@ class Link:
     def bytes_carried(self, server: str) -> int:
         """From that server."""
         return self._driver.call(self.entrances[server], "link-bytes").result()
+
+    def messages_carried(self, server: str) -> int:
+        """The gRPC messages and HTTP/1 requests to that server."""
+        return self._driver.call(self.entrances[server], "link-messages").result()

@@ -29,6 +29,7 @@ class Workload:
 WORKLOADS = {
     "get": Workload(),
     "serializable-get": Workload(),
+    "concurrent-get": Workload(((100, 1), (100, 20))),
     "watched-get": Workload(),
     "huge-siblings": Workload(((3, 1),)),
     "busy-siblings": Workload(((3, 1),)),
@@ -56,6 +57,8 @@ WORKLOADS = {
     "impatient-put": Workload((), endless=True, flawless=True),
     "watch-rewritten": Workload(()),
     "watch-quiet": Workload((), member_flags=("--watch-progress-notify-interval=1s",)),
+    "watch-quiet-prefixes": Workload(()),
+    "watch-large-values": Workload(()),
     "get-after-event": Workload(()),
 }
 

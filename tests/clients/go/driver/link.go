@@ -45,8 +45,17 @@ func (d *direction) transmit(size int) time.Time {
 	return sent.Add(delay)
 }
 
-// carry delivers nothing while loss is locked. As with TCP, the bytes arrive afterward unless their sender has reset the connection.
-func (d *direction) carry(from, to *net.TCPConn, count *atomic.Int64, loss *sync.RWMutex) {
+// A counter counts the bytes that are written to it.
+type counter struct{ atomic.Int64 }
+
+func (c *counter) Write(data []byte) (int, error) {
+	c.Add(int64(len(data)))
+	return len(data), nil
+}
+
+// carry copies what it reads to meter. It delivers nothing while loss is locked. As with TCP, the bytes arrive afterward
+// unless their sender has reset the connection.
+func (d *direction) carry(from, to *net.TCPConn, meter io.Writer, loss *sync.RWMutex) {
 	type chunk struct {
 		data    []byte
 		err     error
@@ -59,7 +68,7 @@ func (d *direction) carry(from, to *net.TCPConn, count *atomic.Int64, loss *sync
 		buffer := make([]byte, chunkBytes)
 		for {
 			size, err := from.Read(buffer)
-			count.Add(int64(size))
+			meter.Write(buffer[:size])
 			reset.Store(err != nil && err != io.EOF)
 			chunks <- &chunk{bytes.Clone(buffer[:size]), err, d.transmit(size)}
 			if err != nil {
@@ -100,7 +109,8 @@ type relay struct {
 	sync.Mutex
 	listener    net.Listener // nil while connections are refused
 	connections map[*net.TCPConn]bool
-	bytes       atomic.Int64 // that the server has sent
+	bytes       counter      // that the server has sent
+	messages    atomic.Int64 // that it was sent
 	loss        sync.RWMutex // locked while packets are lost
 }
 
@@ -156,8 +166,11 @@ func (r *relay) serve(client *net.TCPConn, target string) {
 		return
 	}
 	defer server.Close()
+	sent, meter := io.Pipe()
+	defer meter.Close()
+	go countMessages(sent, &r.messages)
 	var requests sync.WaitGroup
-	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), new(atomic.Int64), &r.loss) })
+	requests.Go(func() { outbound.carry(client, server.(*net.TCPConn), meter, &r.loss) })
 	inbound.carry(server.(*net.TCPConn), client, &r.bytes, &r.loss)
 	requests.Wait()
 }
@@ -189,6 +202,8 @@ func controlLink(r request) (any, error) {
 		relayAt(r.Endpoint).loss.Unlock()
 	case "link-bytes":
 		return relayAt(r.Endpoint).bytes.Load(), nil
+	case "link-messages":
+		return relayAt(r.Endpoint).messages.Load(), nil
 	default:
 		return nil, r.unknown()
 	}

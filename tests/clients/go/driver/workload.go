@@ -48,6 +48,7 @@ var workloads = map[string]func(*run) func(){
 	"watch": watches, "watch-leader": leaderWatches, "watch-cancel": canceledWatches, "watch-pipeline": pipelinedWatches,
 	"watch-replay": replayedWatches, "watched-get": watchedGets, "huge-siblings": hugeSiblings, "busy-siblings": busySiblings,
 	"watch-rewritten": rewrittenWatches, "watch-quiet": quietWatches, "get-after-event": getsAfterEvents,
+	"concurrent-get": concurrentGets, "watch-quiet-prefixes": quietPrefixes, "watch-large-values": largeValues,
 	"lock": locks, "election": elections, "rest": restCalls, "rest-keep-alive": restKeepAlives,
 	"repeated-put": repeatedPuts, "impatient-put": impatientPuts, "rest-repeated-put": repeatedRestPuts, "mutex": mutexes,
 }

@@ -41,6 +41,19 @@ func (r *run) readAll(revisions []int64, options ...clientv3.OpOption) func() {
 
 func gets(r *run) func() { return r.readAll(r.writeAll(smallValue)) }
 
+// concurrentGets read often enough for a proxy to cache the keys, and must see the writes that precede each round.
+func concurrentGets(r *run) func() {
+	return func() {
+		for range 4 {
+			read := gets(r)
+			r.write("/elsewhere")
+			for range 5 {
+				read()
+			}
+		}
+	}
+}
+
 func serializableGets(r *run) func() {
 	revisions := r.writeAll(smallValue)
 	for _, member := range r.Members { // After a linearizable read, the member has all keys.

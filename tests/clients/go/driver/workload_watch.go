@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -183,17 +184,46 @@ func quietWatches(r *run) func() {
 	})
 }
 
-// getsAfterEvents reads a key serializably as soon as its event has arrived. One member never returns an older value.
+// quietPrefixes has two watchers on each item's prefix, while only another key changes.
+func quietPrefixes(r *run) func() {
+	for range 2 {
+		r.eachItem(func(c *clientv3.Client, item int) { r.watch(r.ctx, c, r.key(item)+"/", clientv3.WithPrefix()) })()
+	}
+	return func() {
+		for range 20 {
+			r.write("/elsewhere")
+			time.Sleep(retryWait)
+		}
+	}
+}
+
+// largeValues has two watchers on each key, which is rewritten with 100 kB again and again.
+func largeValues(r *run) func() {
+	first, second := r.watchAll(r.ctx), r.watchAll(r.ctx)
+	return func() {
+		for range 200 {
+			for item, revision := range r.deliver(first, strings.Repeat("v", 100_000)) {
+				second[item].await(revision)
+			}
+		}
+	}
+}
+
+// getsAfterEvents reads both keys of a transaction serializably as soon as the event of one has arrived. One member never
+// returns an older value.
 func getsAfterEvents(r *run) func() {
 	watchers := r.watchAll(r.ctx)
 	return r.eachItem(func(c *clientv3.Client, item int) {
+		keys := []string{r.key(item) + "-config", r.key(item)}
 		for range 30 {
-			revision := r.write(r.key(item))
+			revision := insist(r, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+				return r.writer.Txn(ctx).Then(clientv3.OpPut(keys[0], smallValue), clientv3.OpPut(keys[1], smallValue)).Commit()
+			}).Header.Revision
 			if !watchers[item].await(revision) {
 				return
 			}
-			for range 12 { // A proxy mirrors only keys that are read more often than written.
-				if got, ok := r.get(c, r.key(item), clientv3.WithSerializable()); ok {
+			for read := range 24 { // A proxy mirrors only keys that are read more often than written.
+				if got, ok := r.get(c, keys[read%2], clientv3.WithSerializable()); ok {
 					r.expect(len(got.Kvs) == 1 && got.Kvs[0].ModRevision >= revision, "Range", "the key is older than its event")
 				}
 			}
