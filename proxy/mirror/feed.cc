@@ -515,6 +515,7 @@ void Feed::take_response(const FeedResponse& response) {
   if (response.events == 0 && response.watch_id >= 0 && !clock_.running()) mirror_.tick();
   const int64_t before = mirror_.store.revision();
   publish(response);
+  if (response.watch_id == -1) mirror_.want(confirmed_revision_);  // if this member lags
   // Readers that wait for a later revision need not wait for the timer too.
   if (response.watch_id == -1 && mirror_.store.revision() > before && progress_wanted_) {
     progress_timer_.cancel();

@@ -165,7 +165,8 @@ void Feed::on_checked(bool authenticated, const rpc::CallResult& result,
   } else {
     confirmed_revision_ = revision;
     confirmed_ms_ = asked_ms_;
-    mirror_.want(revision);
+    // Nobody waits for it, so one request will do. want() would repeat it until it is answered.
+    judge_progress() ? watch_call_->request_progress() : mirror_.want(revision);
   }
 }
 

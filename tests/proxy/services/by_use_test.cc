@@ -311,7 +311,7 @@ TEST_F(NotByUse, ManyMirrorsAskForTheRevisionTogether) {
   const auto list = proxy->mirrors.list();
   for (const auto& mirror : *list) {
     EXPECT_TRUE(mirror->serving());
-    EXPECT_GE(mirror->wanted(), revision) << mirror->prefix();
+    EXPECT_EQ(mirror->store.revision(), revision) << mirror->prefix();
   }
   // Authentication goes on, and off again: each learns it.
   member.denies = true;

@@ -17,6 +17,7 @@ struct Crowd : testing::DistantMember {
 
   void move_near() {
     rig.network.set_link("client", testing::kMember, {});
+    rig.network.reset_all(testing::kMember);
     rig.sim.advance(5000);
   }
   static std::string key(int number) { return "/d/" + std::to_string(number); }
@@ -83,12 +84,13 @@ TEST_F(Crowd, ALoneReadIsForwardedAndMakesNoMirror) {
 
 TEST_F(Crowd, IdenticalReadsShareACallWithoutAMirror) {
   move_near();
+  member.reads = 0;
   for (int round = 0; round < 300; ++round) {
     for (int i = 0; i < 10; ++i) get(key(0));
     rig.sim.advance(10);
   }
   EXPECT_EQ(proxy->mirrors.list()->size(), 1U);
-  EXPECT_LE(member.reads, 2 * 300 + 1);
+  EXPECT_LE(member.reads, 2 * 300);
 }
 
 TEST_F(Crowd, AtADistanceItIsServedOnlyWhileNothingIsWritten) {
