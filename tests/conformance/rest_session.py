@@ -13,6 +13,7 @@ from tests.conformance.rest_client import Rest, Socket, ask_once
 from tests.conformance.target import flatten_events
 from tests.conformance.transcript import ABSENT, Allowed
 from tests.lib import websocket
+from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64
 
 
@@ -229,6 +230,9 @@ def headers_and_deadlines(rest):
     rest("/v3/lock/lock", {"name": b64("deadline"), "lease": "901"})
     rest("/v3/lock/lock", {"name": b64("deadline"), "lease": "902"}, headers=["Grpc-Timeout: 300m"],
          name="a lock that is not free in time", tidy=timed_out)
+    # The member deletes the waiter's key after it has answered.
+    queue = {"key": b64("deadline/"), "range_end": b64("deadline0")}
+    wait_for(lambda: len(rest.call("/v3/kv/range", queue)["body"]["kvs"]) == 1, "the waiter to leave the lock's queue")
     rest("/v3/kv/put", method="OPTIONS", headers=["Origin: http://example.com"], name="a preflight request")
     rest("/v3/kv/range", {"key": b64("f")}, headers=["Origin: http://example.com"], name="with an origin")
 
