@@ -17,7 +17,9 @@ constexpr uint64_t kPollMs = 20;
 
 Deployment::Deployment(World& world, const Options& options)
     : world_(world), kernel_(world.kernel), options_(options), sync_ms_(kernel_.between(1, 8)) {
-  kernel_.sockets().set_max_delay(kernel_.one_in(3) ? kernel_.between(2, 10) : 1);
+  // Only near members let concurrent reads use automatic mirrors while keys are written.
+  const uint64_t min_delay_ms = kernel_.one_in(3) ? 0 : 1;
+  kernel_.sockets().set_delays(min_delay_ms, kernel_.one_in(3) ? kernel_.between(2, 10) : 1);
   const HostId usual = kernel_.one_in(12) ? 5 : 3;
   const HostId members = options.members != 0 ? options.members : usual;
   description_ = std::to_string(members) + " members";

@@ -113,15 +113,20 @@ class Reader final : public Client {
   // A proxy asks once a second whether reads are still permitted, and allows a second for the
   // answer.
   static constexpr uint64_t kAuthGraceMs = 2000;
+  static constexpr int kConcurrentReads = 12;  // enough to share a probe
 
   void step() override {
     if (session_.may_read("/") && world_.overdue(waiting_since_ms_, world_.bounds.read_ms)) {
       fail_progress("no linearizable read succeeded for " + std::to_string(world_.bounds.read_ms) +
                     " ms");
     }
-    const std::string prefix = random_key(kernel_, kernel_.between(1, 3));
     serializable_ = !serializable_;
     if (!serializable_) waiting_since_ms_ = std::min(waiting_since_ms_, now_ms());
+    const int reads = !serializable_ && kernel_.one_in(8) ? kConcurrentReads : 1;
+    for (int i = 0; i < reads; ++i) read(random_key(kernel_, kernel_.between(1, 3)));
+  }
+
+  void read(const std::string& prefix) {
     etcdserverpb::RangeRequest request;
     request.set_key(prefix);
     if (prefix.ends_with('/')) request.set_range_end(prefix_end(prefix));

@@ -63,8 +63,11 @@ class Sockets {
   std::unique_ptr<net::Dial> resolve(env::Executor& executor, const std::string& address,
                                      net::NameDialer::Resolved done);
 
-  // One way. The minimum is 1 ms.
-  void set_max_delay(uint64_t ms) { max_delay_ms_ = ms; }
+  // One way.
+  void set_delays(uint64_t min_ms, uint64_t max_ms) {
+    min_delay_ms_ = min_ms;
+    max_delay_ms_ = max_ms;
+  }
   // Nothing passes between the two hosts, and neither is notified. heal() delivers the backlog.
   void partition(HostId a, HostId b) { partitions_.emplace(std::minmax(a, b)); }
   // A firewall rejects new connections in this direction, until heal().
@@ -92,10 +95,11 @@ class Sockets {
   struct OpenPort;
 
   bool partitioned(HostId a, HostId b) const { return partitions_.contains(std::minmax(a, b)); }
-  uint64_t delay_ms() { return 1 + entropy_.below(max_delay_ms_); }
+  uint64_t delay_ms() { return min_delay_ms_ + entropy_.below(max_delay_ms_ - min_delay_ms_ + 1); }
 
   env::Entropy& entropy_;
   const Scheduler& scheduler_;
+  uint64_t min_delay_ms_ = 1;
   uint64_t max_delay_ms_ = 1;
   uint64_t delivered_ = 0;
   std::map<std::pair<HostId, uint16_t>, std::shared_ptr<OpenPort>> ports_;
