@@ -23,7 +23,7 @@ from tests.lib import certificates, cluster
 
 OURS, FORWARDING, RELEASE = "gatehouse-proxy", "forwarding", "latest release"
 MESSAGES = "Messages to the member per operation"
-WARM_UP_S = 4  # in which forwarded reads pay for a mirror
+WARM_UP_S = 3  # in which forwarded reads pay for a mirror
 MAX_LOSS = 0.10
 
 
@@ -108,7 +108,7 @@ class Setup(contextlib.ExitStack):
             if load.writes_elsewhere:
                 self.start_writer(stack)
             for proxy in proxies:
-                if proxy.name in (OURS, RELEASE):
+                if proxy.name in (OURS, RELEASE) and "put" not in load.words:
                     bench.run(self.options, *load.words.split(), f"--endpoint={proxy.url}",
                               f"--duration={min(WARM_UP_S, 4 * self.options.seconds):g}s")
             rounds = paired.by_turns(proxies, self.options.rounds, functools.partial(self.measure, load))

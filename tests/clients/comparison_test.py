@@ -8,7 +8,6 @@ the same fault hits both.
 
 import argparse
 import contextlib
-import dataclasses
 import pathlib
 import random
 import shutil
@@ -33,14 +32,25 @@ MESSAGES_PER_MIRROR, MAX_MIRRORS = 5, 256
 SPARE_MEMORY, MEMORY_PER_ITEM, MEMORY_PER_STREAM = 24 << 20, 32 << 10, 256 << 10
 
 
-@dataclasses.dataclass(frozen=True)
 class Costs:
-    """Each list has the direct route, then the proxied one."""
+    """Of one case. Each list has the direct route, then the proxied one."""
 
-    sent: list[int]  # bytes from the members
-    messages: list[int]  # to them
-    memory: int  # the growth of the proxy, at its peak
-    seconds: float
+    def __init__(self, remote: RemoteCluster) -> None:
+        assert remote.routes[1].proxy
+        self.remote, self.proxy = remote, remote.routes[1].proxy
+        self.began, self.idle_memory = time.monotonic(), cluster.memory(self.proxy)
+        self.sent = [0, 0]  # bytes from the members
+        self.messages, self.seconds = [0, 0], 0.0  # to them, and in how long
+        self.memory = 0  # the proxy's growth, at its peak
+
+    def count_messages(self) -> None:
+        """Only up to a fault, during which clients repeat their requests and the proxy probes the members."""
+        self.messages = [sum(map(route.link.messages_carried, self.remote.members.endpoints)) for route in self.remote.routes]
+        self.seconds = time.monotonic() - self.began
+
+    def count_bytes(self) -> None:
+        self.sent = [sum(map(route.link.bytes_carried, self.remote.members.endpoints)) for route in self.remote.routes]
+        self.memory = cluster.memory(self.proxy, "VmHWM") - self.idle_memory
 
     def excess(self, case: Case) -> str | None:
         if self.memory > SPARE_MEMORY + MEMORY_PER_ITEM * case.items + MEMORY_PER_STREAM * case.streams:
@@ -99,7 +109,7 @@ def stall(case: Case, remote: RemoteCluster, runs: list[Run], on_start: Callable
         run.resume()
 
 
-def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[list[Problem]]:
+def exercise(case: Case, remote: RemoteCluster, chance: random.Random, costs: Costs) -> list[list[Problem]]:
     """Makes passes before, across, during and after the fault. Returns the problems on each route."""
     drivers = [remote.driver(route.name) for route in remote.routes]
     stuck: set[Run] = set()  # more passes would only wait for the same deadline again
@@ -116,6 +126,7 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
             pass_s = min(threads.map(make_pass, runs))
             time.sleep(MIRROR_START_S)
         if case.fault != "none":
+            costs.count_messages()
             across = [threads.submit(make_pass, run) for run in runs]
             during: list[Future[float]] = []
 
@@ -132,6 +143,9 @@ def exercise(case: Case, remote: RemoteCluster, chance: random.Random) -> list[l
     for route in remote.routes:
         if route.proxy:
             route.proxy.check_alive()
+    if case.fault == "none":
+        costs.count_messages()
+    costs.count_bytes()
     return [run.problems() for run in runs]
 
 
@@ -155,13 +169,8 @@ def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) ->
     try:
         with contextlib.ExitStack() as stack:
             remote = deploy(case, options, directory, stack)
-            proxy = remote.routes[1].proxy
-            assert proxy
-            idle_memory = cluster.memory(proxy)
-            direct, proxied = exercise(case, remote, random.Random(f"{options.seed} {case}"))
-            costs = Costs(sent=[sum(map(route.link.bytes_carried, remote.members.endpoints)) for route in remote.routes],
-                          messages=[sum(map(route.link.messages_carried, remote.members.endpoints)) for route in remote.routes],
-                          memory=cluster.memory(proxy, "VmHWM") - idle_memory, seconds=time.monotonic() - began)
+            costs = Costs(remote)
+            direct, proxied = exercise(case, remote, random.Random(f"{options.seed} {case}"), costs)
         verdict = judge(case, direct, proxied, costs)
         details = [f"    {side}: {problem}\n" for side, problems in (("direct", direct), ("proxied", proxied))
                    for problem in problems[:SHOWN_PROBLEMS]]
