@@ -61,7 +61,8 @@ Status RaftSide::open_replica(size_t lanes) {
                          replication_,
                          node_.disk.files,
                          state_.storage.snap_directory,
-                         quota_bytes(options_)};
+                         quota_bytes(options_),
+                         options_.force_new_cluster && !state_.storage.first_start};
   peers_ = std::make_unique<Peers>(loop(), options_, deps, node_.tls.dialing.get(), node_.registry,
                                    node_.cluster_metrics, logger_);
   history_.emplace(loop(),

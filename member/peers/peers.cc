@@ -170,6 +170,8 @@ void Peers::begin_with(const std::vector<membership::Member>& initial) {
 }
 
 void Peers::follow_members() {
+  // A call would tell a former peer that this member's new history expects it.
+  const bool removing = deps_.forced && (replica_ == nullptr || !replica_->progress().published);
   const auto members = deps_.cluster.members();
   for (const auto& [id, member] : members->by_id) {
     if (member.peer_urls.empty()) continue;
@@ -178,6 +180,7 @@ void Peers::follow_members() {
       transport_->update_self(member.peer_urls);
       continue;
     }
+    if (removing) continue;
     if (known_.insert(member.id).second) {
       transport_->add_peer(member.id, member.peer_urls);
       LOG_INFO(logger_, "added member", {"added-peer-id", schema::id_text(member.id)},

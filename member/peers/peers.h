@@ -59,6 +59,7 @@ class Peers final : public replica::PeerSender,
     env::FileSystem& files;
     std::string snap_directory;
     uint64_t quota_bytes = 0;
+    bool forced = false;  // this start removes all other members
   };
 
   // `tls_dialing` is null where none can speak TLS.
