@@ -124,7 +124,10 @@ class Borrowed(AuthCase):
     def test_a_lost_quorum_ends_only_the_watches_that_require_a_leader(self):
         self.start(flags=[FOR_WATCHES], size=3)
         lenient = self.coalesced_watches(2)
-        strict = self.as_user("app").watch([("hasleader", "true")])
+        client = self.as_user("app")
+        for member in self.admin.etcd:  # etcd refuses a watch whose token it has not applied yet
+            self.client(member.endpoint, self.admin.login("root")).range("/app/k")
+        strict = client.watch([("hasleader", "true")])
         self.assertFalse(strict.create("/app/", "/app0").canceled)
         wait_for(lambda: metric(self.front, "watchers", source="mirror") == 3, "the third watcher to move")
         self.admin.as_root("auth/user/changepw", name="app", password=PASSWORD)

@@ -30,7 +30,8 @@ using testing::WatchClient;
 constexpr int kReads = 100;
 
 struct ByUse : ::testing::Test {
-  explicit ByUse(mirror::MirrorsOptions options = {.max_bytes = 8 << 20, .automatic = true}) {
+  explicit ByUse(const mirror::MirrorsOptions& options = {.max_bytes = 8 << 20,
+                                                          .automatic = true}) {
     member.add_to(rig.host(kMember).server);
     proxy = std::make_unique<SmallProxy>(rig, options);
     rig.sim.advance(10);
