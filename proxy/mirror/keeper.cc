@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -154,22 +155,24 @@ void Keeper::make_room_for_dns() {
 }
 
 void Keeper::make_room() {
-  while (true) {
-    size_t count = 0;
+  const auto automatic = [this] { return std::span(kept_).last(automatic_mirrors()); };
+  const auto is_full = [&] {
     size_t bytes = 0;
-    size_t least = 0;
-    const auto use = [](const Kept& kept) {
-      return std::pair(has_bound_watchers(*kept.mirror),
-                       kept.reads + static_cast<double>(kept.mirror->watchers()));
-    };
-    for (size_t i = 0; i < kept_.size(); ++i) {
-      if (!kept_[i].mirror->automatic()) continue;
-      if (count++ == 0 || use(kept_[i]) <= use(kept_[least])) least = i;  // of equals, the newest
-      bytes += kept_[i].mirror->store.bytes();
-    }
-    if (count == 0) return;
-    if (count <= kMaxAutomatic && bytes <= mirrors_.room_for(*kept_[least].mirror)) return;
-    drop(least, kNoRoom);
+    for (const Kept& kept : automatic()) bytes += kept.mirror->store.bytes();
+    return automatic_mirrors() > kMaxAutomatic ||
+           (bytes > 0 && bytes > mirrors_.room_for(*kept_.back().mirror));
+  };
+  if (!is_full()) return;
+  // Old values go first. Then the least used mirror does, and of equal ones the newest.
+  for (Kept& kept : automatic()) kept.mirror->store.forget_before(kept.mirror->store.revision());
+  const auto use = [](const Kept& kept) {
+    return std::pair(has_bound_watchers(*kept.mirror),
+                     kept.reads + static_cast<double>(kept.mirror->watchers()));
+  };
+  while (is_full()) {
+    const std::span<Kept> all = automatic();
+    const Kept& least = *std::ranges::min_element(all.rbegin(), all.rend(), {}, use);
+    drop(static_cast<size_t>(&least - kept_.data()), kNoRoom);
   }
 }
 

@@ -163,6 +163,25 @@ TEST_F(ByUse, TheLeastUsedGoesWhereThereIsNoRoom) {
   EXPECT_EQ(dropped("room"), evicted) << "the directories keep evicting each other";
 }
 
+TEST_F(ByUse, OldValuesGoBeforeAMirrorDoes) {
+  const std::string value(100'000, 'v');
+  member.put("/setting", "v");
+  read_much("/setting");
+  for (int round = 0; round < 20; ++round) {
+    for (int key = 0; key < 5; ++key) {
+      const std::string name = "/" + std::to_string(key) + "/busy";
+      member.put(name, value);
+      member.put("/elsewhere", "v");
+      for (int i = 0; i < 4; ++i) {
+        rig.sim.advance(10);
+        read(name);
+      }
+    }
+  }
+  EXPECT_EQ(dropped("room"), 0);
+  EXPECT_EQ(mirrored().size(), 6U);
+}
+
 TEST_F(ByUse, WhatChangesMoreThanItIsReadIsDropped) {
   member.put("/hot/k", "v");
   read_much("/hot/k");
