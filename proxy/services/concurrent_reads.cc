@@ -50,7 +50,7 @@ bool ConcurrentReads::Ticket::can_share_probe() const {
   const uint64_t now_ms = reads_.now_ms();
   const bool returning = now_ms <= group_.answered_ms + kProbeIntervalMs;
   const size_t readers = std::max(group_.waiting, returning ? group_.answered : 0);
-  if (readers < kMinReadsPerProbe) return false;
+  if (readers < kMinReadsPerProbe || now_ms < reads_.paused_until_ms_) return false;
   const uint64_t round_trip_ms = reads_.upstream_.round_trip_ms();
   if (round_trip_ms <= kMaxNearMs) return true;
   // The readers are spread over all probes of a round trip.

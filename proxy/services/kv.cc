@@ -70,8 +70,8 @@ class Range : public rpc::ServerHandler,
     }
     mirror_ = reader_.find(query_.range());
     if (!query_.serializable && reader_.mirrors().options().automatic) {
-      concurrent_ = ticket_.emplace(concurrent_reads_, call_.metadata(), mirror_ != nullptr)
-                        .can_share_probe();
+      ticket_.emplace(concurrent_reads_, call_.metadata(), mirror_ != nullptr);
+      concurrent_ = ticket_->can_share_probe();
     }
     if (mirror_ == nullptr) return forward(why_unmirrored());
     const uint64_t now_ms = reader_.executor().now_ms();
@@ -174,6 +174,7 @@ class Range : public rpc::ServerHandler,
     misses_.cancel(*this);
     authorizer_.cancel(*this);
     leave();
+    patience_.reset();
     writer_.reset();
     relayed_.reset();
   }
@@ -243,15 +244,28 @@ class Range : public rpc::ServerHandler,
       return forward(decision);
     }
     if (started_us_ == 0) started_us_ = reader_.executor().now_us();
-    if (decision.action == mirror::Action::kHold) return reader_.wait_for(*mirror_, needed_, *this);
+    if (decision.action == mirror::Action::kHold) return hold();
     if (decision.action == mirror::Action::kProbe) {
-      // A future revision is a member's to refuse.
-      const int64_t older = query_.revision <= mirror_->store.revision() ? query_.revision : 0;
-      return reader_.wait_current(*mirror_, *this, std::max<int64_t>(older, 0));
+      return reader_.wait_current(*mirror_, *this, std::max<int64_t>(query_.revision, 0));
     }
     if (!query_.serializable) mirror_->expect_probe(reader_.executor().now_ms());
     authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this);
   }
+
+  void hold() {
+    reader_.wait_for(*mirror_, needed_, *this);
+    if (!is_impatient() || patience_) return;
+    // Its feed may be at a slow member. A forwarded read takes about as long as the probe did.
+    patience_.emplace(reader_.executor(), [this] {
+      if (!waiting()) return;
+      reader_.cancel(*this);
+      concurrent_reads_.note_lost_time(waited_ms());
+      on_reached(Status(StatusCode::kDeadlineExceeded, "the mirror is behind"));
+    });
+    patience_->arm(waited_ms() + ConcurrentReads::kSpareMs);
+  }
+  uint64_t waited_ms() const { return (reader_.executor().now_us() - started_us_) / 1000; }
+  bool is_impatient() const { return concurrent_ && !bounded_ && mirror_->automatic(); }
 
   // Authorizer::Waiter
   void on_authorized(int64_t revision) override {
@@ -277,6 +291,7 @@ class Range : public rpc::ServerHandler,
   }
 
   // Reader::Waiter
+  bool needs_contents() const override { return probed_ || !is_impatient(); }
   void on_reached(const Status& status) override {
     if (status.ok()) {
       needed_ = awaited_revision();
@@ -425,6 +440,7 @@ class Range : public rpc::ServerHandler,
   bool probed_ = false;
   bool wait_failed_ = false;
   bool paced_ = false;                   // it has waited for its turn
+  std::optional<env::Timer> patience_;
   std::optional<bool> member_answered_;  // the last question of this read
   // Of a forwarded read.
   bool revocable_ = false;

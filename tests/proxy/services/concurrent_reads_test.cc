@@ -64,13 +64,48 @@ struct Crowd : testing::DistantMember {
 TEST_F(Crowd, SharesAProbeAndSeesEveryWrite) {
   move_near();
   attract();
-  member.feed_delay_ms = 20;
+  member.feed_delay_ms = 2;
   for (const std::string value : {"first", "second"}) {
     write_all(value);
     member.put("/elsewhere", value);
     const int calls_before = member.reads + member.revisions_asked;
     EXPECT_GE(burst(kKeys, value).from_memory, kKeys - 3);
     EXPECT_LT(member.reads + member.revisions_asked - calls_before, kKeys / 20);
+  }
+}
+
+TEST_F(Crowd, DoesNotWaitForASlowFeed) {
+  move_near();
+  attract();
+  member.feed_delay_ms = 200;
+  write_all("new");
+  const uint64_t probes = proxy->metrics.probes.value();
+  for (int round = 0; round < 5; ++round) {
+    calls.clear();
+    for (int i = 0; i < 16; ++i) get(key(i));
+    rig.sim.advance(10);
+    for (const Recorder& call : calls) EXPECT_EQ(call.messages.size(), 1U);
+  }
+  EXPECT_EQ(proxy->metrics.probes.value(), probes + 1);
+  rig.sim.advance(500);
+  EXPECT_GE(burst(kKeys, "new").from_memory, kKeys - 3);
+}
+
+TEST_F(Crowd, ARevisionThatWasCompactedBeforeTheMirrorReachedItIsRefused) {
+  move_near();
+  attract();
+  member.feed_delay_ms = 2;
+  etcdserverpb::RangeRequest request;
+  request.set_revision(member.put(key(0), "new"));
+  member.compacted = member.put(key(0), "newer");
+  calls.clear();
+  for (int i = 0; i < 16; ++i) {
+    request.set_key(key(i));
+    unary(*proxied, client::kRange.path, request.SerializeAsString());
+  }
+  rig.sim.advance(100);
+  for (const Recorder& call : calls) {
+    EXPECT_EQ(call.status(), "OutOfRange: etcdserver: mvcc: required revision has been compacted");
   }
 }
 

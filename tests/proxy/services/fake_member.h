@@ -93,6 +93,7 @@ class FakeMember {
   uint64_t cluster_id = 77;
   uint64_t member_id = 1;
   uint64_t term = 2;
+  int64_t compacted = 0;  // only reads notice it
   std::string version = "3.7.1";
   bool denies = false;
   std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
@@ -138,6 +139,9 @@ class FakeMember {
       const Status allowed =
           member_.authorize(call_.metadata(), {request_.key(), request_.range_end()});
       if (!allowed.ok()) return call_.finish(allowed);
+      if (request_.revision() > 0 && request_.revision() < member_.compacted) {
+        return call_.finish(etcd::errors::kCompacted.status());
+      }
       member_.range(request_, response_);
       const uint64_t delay_ms =
           member_.read_delay_ms + (request_.serializable() ? 0 : member_.linearizable_delay_ms);
