@@ -54,12 +54,14 @@ Exit service_entry(const Invocation& in, std::string& json) {
   const std::string argument = colon == std::string::npos ? "" : given.substr(colon + 1);
   entry.key("check").begin_object();
   if (kind == "http" || kind == "https") {
-    entry.field(kind, argument.empty() ? "/" : argument);
+    const bool url = argument.starts_with("//");
+    entry.field(kind, url ? given : argument.empty() ? "/" : argument);
   } else if (kind == "grpc" || (kind == "ttl" && !argument.empty())) {
     entry.field(kind, argument);
   } else if (given != "tcp") {
     return bad_arguments(
-        "--check is tcp, http[:PATH], https[:PATH], grpc[:SERVICE], ttl:DURATION or none");
+        "--check is tcp, http[:PATH], https[:PATH], an HTTP URL, grpc[:SERVICE], ttl:DURATION or "
+        "none");
   }
   copy("", {"interval", "timeout", "rise", "fall"});
   copy("check-", {"address", "port", "status", "ca-file", "server-name"});

@@ -69,7 +69,8 @@ Command service_commands() {
                 instance,
                 {"address", kString, "", "address that clients connect to (default: this host)"},
                 {"check", kString, "tcp",
-                 "health check: tcp, http[:PATH], https[:PATH], grpc[:SERVICE], ttl:DURATION or "
+                 "health check: tcp, http[:PATH], https[:PATH], an HTTP URL, grpc[:SERVICE], "
+                 "ttl:DURATION or "
                  "none"},
                 {"check-address", kString, "", "address to check (default: --address)"},
                 {"check-port", kString, "", "port to check (default: --port)"},

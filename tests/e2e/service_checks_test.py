@@ -60,6 +60,13 @@ class Checks(AgentCase):
         late.symlink_to(made.ca)
         self.expect(**states, late="healthy")
 
+    def test_a_url_is_requested_as_it_says(self):
+        web, proxy = self.web(404), self.agent([])
+        self.ctl("service", "add", "web", "--port=1", f"--check=http://127.0.0.1:{web.server_port}/healthz", "--interval=100ms",
+                 f"--proxy={proxy.endpoint}")
+        self.assertIn("404", self.expect(web="failing")["web"])
+        self.assertEqual(web.requests[0][:2], ("/healthz", f"127.0.0.1:{web.server_port}"))
+
     def test_grpc_over_tls_with_a_client_certificate(self):
         if os.geteuid() != 0:
             self.skipTest("client certificates are taken only from files of root")

@@ -8,6 +8,7 @@
 #include "common/base/ascii.h"
 #include "common/base/trim.h"
 #include "common/http/fields.h"
+#include "common/net/address.h"
 #include "proxy/agent/declarations/fields.h"
 #include "proxy/dns/name.h"
 
@@ -20,11 +21,34 @@ constexpr const char* kKindFields[] = {"http", "https", "grpc", "exec", "ttl"};
 constexpr size_t kMaxChecks = 16;
 constexpr uint64_t kTtlPollMs = 250;
 
+struct CheckUrl {
+  std::string scheme;  // may be empty
+  std::string authority;
+  std::string path;
+};
+
+// Nothing for a path. gatehousectl 0.5.0 sent a URL without its scheme, and the proxy has saved that.
+std::optional<CheckUrl> split_url(std::string_view text) {
+  const size_t slashes = text.find("//");
+  if (slashes == std::string_view::npos) return std::nullopt;
+  CheckUrl url{.scheme = dns::fold(text.substr(0, slashes))};
+  text = text.substr(0, text.find('#')).substr(slashes + 2);
+  url.authority = text.substr(0, text.find_first_of("/?"));
+  url.path = text.substr(url.authority.size());
+  if (!url.path.starts_with('/')) url.path.insert(0, "/");
+  const bool names_host =
+      url.authority == "localhost" || url.authority.find(':') != std::string::npos;
+  const bool is_url =
+      url.scheme.empty() ? names_host : url.scheme == "http:" || url.scheme == "https:";
+  return is_url ? std::optional(url) : std::nullopt;
+}
+
 Status check_request_path(const config::Value& value) {
   const std::string& text = std::get<std::string>(value);
   const auto visible = [](char c) { return c > ' ' && c < '\x7f'; };
-  if (text.starts_with('/') && std::all_of(text.begin(), text.end(), visible)) return Status();
-  return invalid_argument("must be a path that begins with '/', without spaces");
+  const bool known = text.starts_with('/') || split_url(text);
+  if (known && std::all_of(text.begin(), text.end(), visible)) return Status();
+  return invalid_argument("must be a path that begins with '/', or an HTTP URL, without spaces");
 }
 
 // 0 if it is not an HTTP status.
@@ -63,6 +87,7 @@ class CheckReader {
     check_.rise = entry_.uint32(prefix_ + "rise");
     check_.fall = entry_.uint32(prefix_ + "fall");
     read_kind(word);
+    if (check_.kind == CheckKind::kHttp) GATEHOUSE_RETURN_IF_ERROR(read_url(word));
     GATEHOUSE_RETURN_IF_ERROR(reject_unused_fields(word == "https"));
     GATEHOUSE_RETURN_IF_ERROR(read_tls(word == "https"));
     GATEHOUSE_RETURN_IF_ERROR(read_headers());
@@ -103,6 +128,39 @@ class CheckReader {
     } else if (word == "none") {
       check_.kind = CheckKind::kNone;
     }
+  }
+
+  // If the path is a URL, takes its parts. `word` becomes its scheme.
+  Status read_url(std::string& word) {
+    const std::optional<CheckUrl> url = split_url(check_.path);
+    if (!url) return Status();
+    const auto mistake = [&](const std::string& why) {
+      return invalid_argument(prefix_ + word + ": " + why);
+    };
+    if (url->scheme == "http:" && word == "https")
+      return mistake("the URL must begin with https://");
+    if (url->authority.find('@') != std::string::npos) {
+      return mistake("put the credentials in an Authorization header, not in the URL");
+    }
+    const bool https = word == "https" || url->scheme == "https:";
+    const bool has_port =
+        url->authority.find(':') != std::string::npos && !url->authority.ends_with(']');
+    const Result<net::Address> address = net::parse_address(url->authority + (has_port ? ""
+                                                                              : https  ? ":443"
+                                                                                       : ":80"));
+    if (!address.ok()) return mistake(address.status().message());
+    if (address->port == 0 || !check_host_field(address->host).ok()) {
+      return mistake("the URL has an invalid host or port");
+    }
+    if ((given("address") && check_.address != address->host) ||
+        (given("port") && check_.port != address->port)) {
+      return mistake("the URL contradicts the check's address or port");
+    }
+    word = https ? "https" : "http";
+    check_.address = address->host;
+    check_.port = address->port;
+    check_.path = url->path;
+    return Status();
   }
 
   Status only_if(bool applies, std::initializer_list<const char*> names, const char* why) const {

@@ -75,6 +75,28 @@ TEST_F(DeclarationTest, AFieldWithoutAValueNamesTheKindOfCheck) {
   }
 }
 
+TEST_F(DeclarationTest, ACheckMayBeAUrl) {
+  const auto target = [this](const std::string& check) {
+    read("services: [{name: a, port: 1, check: {" + check + "}}]");
+    if (!mistakes_.empty()) return mistakes_.front().substr(mistakes_.front().rfind(": ") + 2);
+    const CheckOptions& options = services_.at(0).checks.at(0);
+    return (options.tls ? "tls " : "") + options.address + ' ' + std::to_string(options.port) +
+           ' ' + options.path;
+  };
+  EXPECT_EQ(target("http: 'http://localhost:8080/healthz?a=b#top'"), "localhost 8080 /healthz?a=b");
+  EXPECT_EQ(target("http: 'HTTPS://app.example'"), "tls app.example 443 /");
+  EXPECT_EQ(target("http: 'http://[::1]?a'"), "::1 80 /?a");
+  EXPECT_EQ(target("https: '//localhost:8443/z'"), "tls localhost 8443 /z");
+  EXPECT_EQ(target("http: '//api/z'"), " 0 //api/z");
+  EXPECT_EQ(target("http: '/probe?to=http://a:1/'"), " 0 /probe?to=http://a:1/");
+  EXPECT_EQ(target("https: 'http://a/'"), "the URL must begin with https://");
+  EXPECT_EQ(target("http: 'http://a:2/', port: 3"),
+            "the URL contradicts the check's address or port");
+  EXPECT_EQ(target("http: 'http:///z'"), "the URL has an invalid host or port");
+  EXPECT_THAT(target("http: 'http://u:p@a/'"), ::testing::HasSubstr("Authorization header"));
+  EXPECT_THAT(target("http: 'ftp://a/'"), ::testing::HasSubstr("or an HTTP URL"));
+}
+
 TEST_F(DeclarationTest, SaysWhatElseItLikes) {
   read(R"(services:
   - name: Web.EU
