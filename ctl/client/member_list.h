@@ -15,7 +15,8 @@ class Invocation;
 
 Exit read_members(Client& client, bool linearizable, etcdserverpb::MemberListResponse& response);
 
-// Those of --endpoints, or with --cluster all client URLs of the member list.
+// Those of --endpoints, or with --cluster all client URLs of the member list. Fails if members
+// share a URL, because one of them would answer for all.
 Exit chosen_endpoints(Invocation& in, std::vector<std::string>& endpoints);
 
 // A client of that endpoint alone, with the global flags. What it cannot do is in the Status.

@@ -191,6 +191,13 @@ Exit chosen_endpoints(Invocation& in, std::vector<std::string>& endpoints) {
     return read;
   }
   for (const pb::Member& member : members.members()) {
+    for (const std::string& url : member.clienturls()) {
+      if (std::ranges::count(endpoints, url) == 0) continue;
+      return {kExitError,
+              "--cluster cannot reach each member, because the member list gives " + url +
+                  " for several of them, as a proxy does; pass a member's own address in "
+                  "--endpoints, and check that each has its own --advertise-client-urls"};
+    }
     endpoints.insert(endpoints.end(), member.clienturls().begin(), member.clienturls().end());
   }
   return {};

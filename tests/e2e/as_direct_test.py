@@ -65,6 +65,15 @@ class AsDirect(support.Case):
             listed = json.loads(ctl(f"https://{address}", "--cacert", tls.ca, "member", "list", "-w", "json"))
             self.assertEqual(listed["members"][0]["clientURLs"], [f"https://{address}"])
 
+    def test_commands_for_each_member_do_not_ask_the_proxy_three_times(self):
+        members, address = self.enterContext(EtcdCluster(3, kind=OURS)), f"127.0.0.1:{cluster.free_port()}"
+        self.serving(support.PROXY, "--endpoints", ",".join(members.endpoints), "--listen-addr", address)
+        for words in ("endpoint health", "endpoint status", "endpoint hashkv", "defrag"):
+            done = cluster.try_ctl(address, *words.split(), "--cluster", program=cluster.GATEHOUSECTL)
+            self.assertEqual((done.returncode, done.stdout), (1, ""), words)
+            self.assertIn("pass a member's own address in --endpoints", done.stderr)
+            ctl(members[0], *words.split(), "--cluster", program=cluster.GATEHOUSECTL)
+
     def test_auto_sync_skips_the_proxy_itself(self):
         members, port = EtcdCluster(1, self.scratch(), kind=OURS).create(), cluster.free_port()
         self.addCleanup(members.stop)

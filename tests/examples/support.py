@@ -98,13 +98,16 @@ def check(daemons, endpoint):
     # It comes back with what it had, and catches up.
     victim.spawn()
 
+    # The proxy's member list has only its own address.
+    member = re.findall(r'gatehouse_proxy_upstream_healthy{.*endpoint="([^"]+)"', cluster.http_get(port, "/proxy/metrics")[1].decode())[0]
+
     def same():
-        status = json.loads(ask("endpoint", "status", "--cluster", "-w", "json"))
-        return len({member["Status"]["header"]["revision"] for member in status}) == 1 and len(status) == 3
+        status = json.loads(cluster.ctl(member, "endpoint", "status", "--cluster", "-w", "json", timeout_s=60))
+        return len({each["Status"]["header"]["revision"] for each in status}) == 1 and len(status) == 3
 
     def all_answer():
         victim.check_alive()
-        code, answer, _ = cluster.try_ctl(endpoint, "endpoint", "hashkv", "--cluster", timeout_s=60)
+        code, answer, _ = cluster.try_ctl(member, "endpoint", "hashkv", "--cluster", timeout_s=60)
         hashes = [line.split(", ")[1] for line in answer.splitlines() if line.count(", ") == 1]
         return code == 0 and len(hashes) == 3 and len(set(hashes)) == 1
     wait_for(all_answer, "all three to answer with one hash")
