@@ -189,13 +189,11 @@ Mirror* MirrorList::find(const KeyRange& range) const {
 }
 
 Mirrors::Mirrors(const MirrorsOptions& options) : demand(options.idle_ms), options_(options) {
-  MirrorList::Items mirrors;
   for (const std::string& prefix : options_.prefixes) {
-    mirrors.push_back(std::make_shared<Mirror>(Extent{prefix}));
-    if (serves_dns(*mirrors.back())) mirrors.back()->store.set_max_bytes(options_.max_bytes);
+    Mirror& mirror = *configured_.emplace_back(std::make_shared<Mirror>(Extent{prefix}));
+    if (serves_dns(mirror)) mirror.store.set_max_bytes(options_.max_bytes);
   }
-  configured_ = mirrors;
-  publish(std::move(mirrors));
+  publish(configured_);
 }
 
 std::shared_ptr<const MirrorList> Mirrors::list() const {

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/codec/proto_fields.h"
 #include "etcd/client/methods.h"
 #include "etcd/response_header.h"
-#include "proxy/mirror/revision_check.h"
+#include "proxy/mirror/history_check.h"
+#include "proxy/mirror/revision_question.h"
 
 namespace gatehouse::mirror {
 
@@ -213,24 +213,24 @@ void Reader::on_gathered() {
 
 void Reader::on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response) {
   const Status status = result.status;
-  const int64_t revision = status.ok() ? etcd::header_revision(response) : 0;
   if (status.code() == StatusCode::kOutOfRange) return without_history(probe, status);
   if (!status.ok()) {
     if (status.code() == StatusCode::kInvalidArgument ||
         status.code() == StatusCode::kPermissionDenied) {
       mirrors_.suspect();
     }
-    finish(probe.waiters, status);
-    return;
+    return finish(probe.waiters, status);
   }
+  const etcd::ResponseHeader header = header_of(response);
   // Not all: where clients ask at their own pace, each probe would wait for more than the last.
   company_ = (probe.waiters.size() + next_probe_.size()) * 7 / 8;
-  if (probe.settles) settle_floors(probe, revision);
+  if (probe.settles) settle_floors(probe, header.revision);
   for (const auto& mirror : *list_) {
     mirror->note_quorum(executor_.now_ms());
-    mirror->confirm(revision, probe.asked_ms);
+    mirror->confirm(header.revision, probe.asked_ms);
+    if (mirror->verified()) mirror->set_identity(header);  // an election causes no event
   }
-  await_revision(probe, revision);
+  await_revision(probe, header.revision);
 }
 
 void Reader::await_revision(Probe& probe, int64_t revision) {

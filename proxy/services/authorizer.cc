@@ -10,6 +10,7 @@
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
 #include "etcd/usage/forwarded.h"
+#include "proxy/mirror/history_check.h"
 #include "proxy/mirror/reader.h"
 
 namespace gatehouse::services {
@@ -210,7 +211,7 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
       has_stale_permission(done->credentials, {done->key, done->end})) {
     return done->waiter.on_stale_permission();
   }
-  done->waiter.on_authorized(allowed ? etcd::header_revision(response) : 0);
+  done->waiter.on_authorized(allowed ? mirror::header_of(response) : etcd::ResponseHeader());
 }
 
 bool Authorizer::has_stale_permission(std::string_view credentials, const KeyRange& range) {

@@ -50,11 +50,11 @@ class Authorizer {
 
   class Waiter {
    public:
-    // From a later turn, once. The caller may read the range as of this revision; 0: a member is to
-    // be asked for the range itself, and to refuse it in its own words.
-    virtual void on_authorized(int64_t revision) = 0;
+    // From a later turn, once. The caller may read the range as of this header's revision. If that is
+    // 0, a member is to be asked for the range itself, and to refuse it in its own words.
+    virtual void on_authorized(const etcd::ResponseHeader& header) = 0;
     // Instead of that, for a serializable read: no member answered, but a stale permission holds.
-    virtual void on_stale_permission() { on_authorized(0); }
+    virtual void on_stale_permission() { on_authorized({}); }
 
    protected:
     Waiter();

@@ -268,13 +268,15 @@ class Range : public rpc::ServerHandler,
   bool is_impatient() const { return concurrent_ && !bounded_ && mirror_->automatic(); }
 
   // Authorizer::Waiter
-  void on_authorized(int64_t revision) override {
-    if (revision == 0) return forward(Forwarded::kUnauthorized);
+  void on_authorized(const etcd::ResponseHeader& header) override {
+    if (header.revision == 0) return forward(Forwarded::kUnauthorized);
+    Mirror* const mirror = reader_.find(query_.range());
+    if (mirror != nullptr && mirror->verified()) mirror->set_identity(header);  // for its term
     permission_ = Permission::kGranted;
     member_answered_ = true;
     if (!query_.serializable) {
       // It gets what a member would have read then. The permission may not cover later writes.
-      as_of_ = needed_ = revision;
+      as_of_ = needed_ = header.revision;
       probed_ = query_.revision <= 0;
     }
     proceed();

@@ -163,7 +163,8 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   // Authorizer::Waiter
-  void on_authorized(int64_t revision) override {
+  void on_authorized(const etcd::ResponseHeader& header) override {
+    const int64_t revision = header.revision;
     const WatchCreate& request = pending_->create;
     mirror_ = service_.reader_.find({request.key, request.range_end});  // it may have been replaced
     if (revision != 0 && mirror_ != nullptr && mirror_->can_reach()) {

@@ -24,11 +24,12 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
 struct Reader final : Authorizer::Waiter {
-  void on_authorized(int64_t revision) override {
+  void on_authorized(const etcd::ResponseHeader& header) override {
+    const int64_t revision = header.revision;
     ++answers;
     told = revision;
   }
-  void on_stale_permission() override { on_authorized(kStale); }
+  void on_stale_permission() override { on_authorized({.revision = kStale}); }
   static constexpr int64_t kStale = -2;
   int answers = 0;
   int64_t told = -1;

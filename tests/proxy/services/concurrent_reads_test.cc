@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "etcd/errors.h"
+#include "proxy/mirror/history_check.h"
 #include "tests/proxy/services/distant_member.h"
 
 namespace gatehouse::services {
@@ -71,6 +72,20 @@ TEST_F(Crowd, SharesAProbeAndSeesEveryWrite) {
     const int calls_before = member.reads + member.revisions_asked;
     EXPECT_GE(burst(kKeys, value).from_memory, kKeys - 3);
     EXPECT_LT(member.reads + member.revisions_asked - calls_before, kKeys / 20);
+  }
+}
+
+TEST_F(Crowd, GetsTheTermOfTheLatestElection) {
+  move_near();
+  attract();
+  for (const std::string token : {"", "reader"}) {
+    ++member.term;
+    calls.clear();
+    for (int i = 0; i < 16; ++i) get_as(token, key(i));
+    rig.sim.advance(5);
+    for (const Recorder& call : calls) {
+      EXPECT_EQ(mirror::header_of(call.messages.at(0)).raft_term, member.term) << token;
+    }
   }
 }
 
