@@ -25,7 +25,7 @@ MIRROR_START_S = 1.5  # lets the proxy mirror what the first passes have used; n
 SHOWN_PROBLEMS = 5
 # A range that has been read twice is loaded once more. The rest covers health checks and a mirror's first costly event.
 BYTES_FACTOR, SPARE_BYTES = 1.5, 1 << 20
-# The proxy's health checks cost a few messages per second, and each mirror costs a few to start.
+# Keeping mirrors and watchers current costs a few messages per second, and each mirror costs a few to start.
 MESSAGES_FACTOR, SPARE_MESSAGES, SPARE_MESSAGES_PER_S = 1.5, 50, 10
 MESSAGES_PER_MIRROR, MAX_MIRRORS = 5, 256
 # Of the proxy's resident memory, beyond that at its start.
@@ -44,7 +44,7 @@ class Costs:
         self.memory = 0  # the proxy's growth, at its peak
 
     def count_messages(self) -> None:
-        """Only up to a fault, during which clients repeat their requests and the proxy probes the members."""
+        """Only up to a fault, during which clients repeat their requests at their own pace."""
         self.messages = [sum(map(route.link.messages_carried, self.remote.members.endpoints)) for route in self.remote.routes]
         self.seconds = time.monotonic() - self.began
 

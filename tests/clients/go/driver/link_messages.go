@@ -7,7 +7,11 @@ import (
 	"encoding/binary"
 	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 )
 
 const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -31,27 +35,40 @@ func countMessages(sent io.Reader, count *atomic.Int64) {
 	}
 }
 
+// isHealthCheck recognizes the proxy's probes of a member. Their rate depends on how slowly the members answer, and so on the
+// machine's load.
+func isHealthCheck(head *http2.MetaHeadersFrame) bool {
+	fields := map[string]string{}
+	for _, field := range head.Fields {
+		fields[field.Name] = field.Value
+	}
+	path := fields[":path"]
+	return strings.Contains(fields["user-agent"], "gatehouse") && fields["x-gatehouse-for"] == "" &&
+		fields["x-gatehouse-purpose"] == "" && (strings.HasSuffix(path, "/Range") || strings.HasSuffix(path, "/Status"))
+}
+
 func countGrpcMessages(reader io.Reader, count *atomic.Int64) {
-	const frameHeadBytes, dataFrame, prefixBytes = 9, 0, 5
-	incomplete := map[uint32][]byte{} // by stream
-	head := make([]byte, frameHeadBytes)
+	const prefixBytes, tableBytes = 5, 4096
+	framer := http2.NewFramer(nil, reader)
+	framer.ReadMetaHeaders = hpack.NewDecoder(tableBytes, nil)
+	incomplete := map[uint32][]byte{} // by stream, for those that count
 	for {
-		if _, err := io.ReadFull(reader, head); err != nil {
+		frame, err := framer.ReadFrame()
+		if err != nil {
 			return
 		}
-		payload := make([]byte, binary.BigEndian.Uint32(head)>>8)
-		if _, err := io.ReadFull(reader, payload); err != nil {
-			return
+		stream := frame.Header().StreamID
+		if head, ok := frame.(*http2.MetaHeadersFrame); ok && !isHealthCheck(head) {
+			incomplete[stream] = nil
 		}
-		if head[3] != dataFrame {
-			continue
+		data, counts := incomplete[stream]
+		if body, ok := frame.(*http2.DataFrame); ok && counts {
+			data = append(data, body.Data()...)
+			for len(data) >= prefixBytes && len(data) >= prefixBytes+int(binary.BigEndian.Uint32(data[1:])) {
+				data = data[prefixBytes+binary.BigEndian.Uint32(data[1:]):]
+				count.Add(1)
+			}
+			incomplete[stream] = data
 		}
-		stream := binary.BigEndian.Uint32(head[5:])
-		data := append(incomplete[stream], payload...)
-		for len(data) >= prefixBytes && len(data) >= prefixBytes+int(binary.BigEndian.Uint32(data[1:])) {
-			data = data[prefixBytes+binary.BigEndian.Uint32(data[1:]):]
-			count.Add(1)
-		}
-		incomplete[stream] = data
 	}
 }
