@@ -25,7 +25,7 @@ MIRROR_START_S = 1.5  # lets the proxy mirror what the first passes have used; n
 SHOWN_PROBLEMS = 5
 # A range that has been read twice is loaded once more. The rest covers health checks and a mirror's first costly event.
 BYTES_FACTOR, SPARE_BYTES = 1.5, 1 << 20
-# Keeping mirrors and watchers current costs a few messages per second, and each mirror costs a few to start.
+# Keeping mirrors current costs a few messages per second, and each watch stream one. A mirror costs a few to start.
 MESSAGES_FACTOR, SPARE_MESSAGES, SPARE_MESSAGES_PER_S = 1.5, 50, 10
 MESSAGES_PER_MIRROR, MAX_MIRRORS = 5, 256
 # Of the proxy's resident memory, beyond that at its start.
@@ -59,7 +59,7 @@ class Costs:
             return None
         if self.sent[1] > BYTES_FACTOR * self.sent[0] + SPARE_BYTES:
             return "the members sent more for the proxy"
-        spare = SPARE_MESSAGES + SPARE_MESSAGES_PER_S * self.seconds + MESSAGES_PER_MIRROR * min(case.items, MAX_MIRRORS)
+        spare = SPARE_MESSAGES + (SPARE_MESSAGES_PER_S + case.streams) * self.seconds + MESSAGES_PER_MIRROR * min(case.items, MAX_MIRRORS)
         return "the proxy sent more messages" if self.messages[1] > MESSAGES_FACTOR * self.messages[0] + spare else None
 
     def __str__(self) -> str:

@@ -46,5 +46,5 @@ class Link:
         return self._driver.call(self.entrances[server], "link-bytes").result()
 
     def messages_carried(self, server: str) -> int:
-        """The gRPC messages and HTTP/1 requests to that server, without a proxy's health checks."""
+        """The gRPC messages and HTTP/1 requests to that server, without a proxy's health checks and token refreshes."""
         return self._driver.call(self.entrances[server], "link-messages").result()

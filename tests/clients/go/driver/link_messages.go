@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"io"
 	"net/http"
+	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -35,16 +37,15 @@ func countMessages(sent io.Reader, count *atomic.Int64) {
 	}
 }
 
-// isHealthCheck recognizes the proxy's probes of a member. Their rate depends on how slowly the members answer, and so on the
-// machine's load.
-func isHealthCheck(head *http2.MetaHeadersFrame) bool {
+// isUpkeep recognizes the calls with which the proxy probes a member or keeps a token alive there. Their number depends on how
+// slowly the members answer, and so on the machine's load.
+func isUpkeep(head *http2.MetaHeadersFrame) bool {
 	fields := map[string]string{}
 	for _, field := range head.Fields {
 		fields[field.Name] = field.Value
 	}
-	path := fields[":path"]
 	return strings.Contains(fields["user-agent"], "gatehouse") && fields["x-gatehouse-for"] == "" &&
-		fields["x-gatehouse-purpose"] == "" && (strings.HasSuffix(path, "/Range") || strings.HasSuffix(path, "/Status"))
+		fields["x-gatehouse-purpose"] == "" && slices.Contains([]string{"Range", "Status", "Txn"}, path.Base(fields[":path"]))
 }
 
 func countGrpcMessages(reader io.Reader, count *atomic.Int64) {
@@ -58,7 +59,7 @@ func countGrpcMessages(reader io.Reader, count *atomic.Int64) {
 			return
 		}
 		stream := frame.Header().StreamID
-		if head, ok := frame.(*http2.MetaHeadersFrame); ok && !isHealthCheck(head) {
+		if head, ok := frame.(*http2.MetaHeadersFrame); ok && !isUpkeep(head) {
 			incomplete[stream] = nil
 		}
 		data, counts := incomplete[stream]
