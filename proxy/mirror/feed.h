@@ -213,7 +213,7 @@ class Feed final : private rpc::ClientHandler,
   int64_t cleared_revision_ = 0;  // in its answer
   bool guarded_ = false;          // the checks need credentials
   uint32_t authenticated_checks_ = 0;
-  bool denial_logged_ = false;  // in the log
+  bool denial_logged_ = false;
   // Told by the last check; fresh once the mirror has got there.
   int64_t confirmed_revision_ = 0;
   uint64_t confirmed_ms_ = 0;

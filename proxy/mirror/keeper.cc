@@ -131,7 +131,8 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   if (mirror.retired() == Retired::kHistory) return "history";
   if (mirror.retired() == Retired::kCredentials) return "credentials";
   const uint64_t unused_ms = executor_.now_ms() - kept.used_ms;
-  if (unused_ms >= mirrors_.options().idle_ms && mirror.watchers() == 0) return "idle";
+  const bool observed = mirror.reads() == kept.seen_reads && mirror.watchers() == 0;
+  if (observed && unused_ms >= mirrors_.options().idle_ms) return "idle";
   // Watchers take a moment to move to a new mirror.
   const bool watched =
       mirror.watchers() > 0 || (mirror.origin() == Origin::kWatchers && unused_ms < 2 * kLookMs);
