@@ -138,12 +138,14 @@ void Reader::forget_views() {
 
 // The probe for an anonymous client is anonymous too, so that it fails once authentication is on.
 std::optional<Caller> Reader::prober(const Probe& probe) const {
-  const Mirror* chosen = probe.waiters.front()->mirror_;
+  const Mirror* chosen = nullptr;
   for (const Waiter* waiter : probe.waiters) {
-    if (waiter->mirror_->state() != State::kGuarded) return Caller();
-    if (chosen->borrowed()) chosen = waiter->mirror_;
+    const State state = waiter->mirror_->state();
+    if (state == State::kDenied && waiter->for_progress()) continue;  // its watchers continue
+    if (state != State::kGuarded) return Caller();
+    if (chosen == nullptr || chosen->borrowed()) chosen = waiter->mirror_;
   }
-  return mirrors_.prober(*chosen, executor_.now_ms());
+  return chosen != nullptr ? mirrors_.prober(*chosen, executor_.now_ms()) : std::nullopt;
 }
 
 void Reader::start_probe() {
@@ -238,11 +240,7 @@ void Reader::await_revision(Probe& probe, int64_t revision) {
     Waiter& waiter = *probe.waiters.front();
     cancel(waiter);
     waiter.revision_ = revision;
-    if (has_reached(waiter)) {
-      put(waiter, ready_);
-    } else {
-      reach(waiter);
-    }
+    has_reached(waiter) ? put(waiter, ready_) : reach(waiter);
   }
   finish(ready_, Status());
 }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/prefix.h"
+#include "etcd/watch_messages.h"
 #include "proxy/mirror/history_check.h"
 #include "tests/proxy/services/distant_member.h"
 
@@ -335,6 +336,18 @@ TEST_F(HarmlessCache, ALargeValueIsNotKeptForThoseWhoDoNotReadIt) {
   }
   EXPECT_EQ(proxy->metrics.dropped.with({"large"}).value(), 2U);
   EXPECT_LT(proxy->mirrors.bytes(), 10'000U);
+}
+
+TEST_F(HarmlessCache, AWatcherGetsProgressAfterItsMirrorIsDenied) {
+  Recorder& continuing = watcher("/m/", "/m0");
+  ASSERT_EQ(proxy->metrics.mirror_watchers.value(), 1);
+  member.denies = true;
+  rig.sim.advance(3000);
+  const int64_t revision = member.put("/elsewhere", "v");
+  continuing.call->send(etcd::encode_progress());
+  rig.sim.advance(3000);
+  ASSERT_EQ(continuing.messages.size(), 2U);
+  EXPECT_EQ(etcd::header_revision(continuing.messages[1]), revision);
 }
 
 TEST_F(HarmlessCache, AQuietKeyGetsProgressNotificationsBesideABusyOne) {
