@@ -148,6 +148,7 @@ void Node::create_agent() {
   agent_ = std::make_unique<agent::Agent>(first, routers_->first().members(routes_.size() - 1),
                                           std::move(options), process_.registry, *process_.catalog,
                                           routes_.back()->registered);
+  process_.agent = agent_.get();
   const auto add_page = [&](std::string_view name, auto describe) {
     agent_pages_.push_back(
         process_.pages.add(name, "loop 0", first, std::bind_front(describe, agent_.get())));

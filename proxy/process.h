@@ -19,6 +19,10 @@
 #include "proxy/debug_pages.h"
 #include "proxy/limits/client_limits.h"
 
+namespace gatehouse::agent {
+class Agent;
+}
+
 namespace gatehouse::proxy {
 
 struct Process {
@@ -32,6 +36,7 @@ struct Process {
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any
   std::optional<agent::Catalog> catalog;              // there before the first request
+  agent::Agent* agent = nullptr;                      // likewise, unless there are no endpoints
   env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;

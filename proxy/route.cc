@@ -262,9 +262,9 @@ std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStrea
 std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
   if (!options_.host_services) return nullptr;
   const bool anonymous = !shared_.account && !shared_.voucher;
-  return agent::start_api(stream,
-                          {loop_, local(), *shared_.process.catalog, *options_.host_services,
-                           anonymous ? agent::Trust::kInOutage : agent::Trust::kNone});
+  return agent::start_api(
+      stream, {loop_, local(), *shared_.process.catalog, shared_.process.agent,
+               *options_.host_services, anonymous ? agent::Trust::kInOutage : agent::Trust::kNone});
 }
 
 std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& stream) {
@@ -273,8 +273,8 @@ std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& st
   services.prefix.insert(0, options_.key_namespace);
   const http::RequestHead& head = stream.request();
   if (web::path_of(head).starts_with("/local/")) {
-    return agent::start_api(
-        stream, {loop_, as_proxy_, *shared_.process.catalog, services, agent::Trust::kAlways});
+    return agent::start_api(stream, {loop_, as_proxy_, *shared_.process.catalog,
+                                     shared_.process.agent, services, agent::Trust::kAlways});
   }
   // Another prefix would expose whatever else the proxy's user may read.
   if (head.method != "GET" || web::path_of(head) != "/cluster/services" ||

@@ -75,26 +75,43 @@ Exit service_entry(const Invocation& in, std::string& json) {
   return {};
 }
 
-// Without --instance: the only one of that name, or else the proxy's default.
+// The name of the instance in DNS, which is not the declared one if another host has that.
+std::string name_in_use(const JsonValue& service) {
+  const std::string key = service["key"].text();
+  return key.empty() ? service["instance"].text() : key.substr(key.rfind('/') + 1);
+}
+
+// The declared name of the instance that the command line means. Without --instance, that is the
+// only one of the service, or else empty for the proxy's default.
+std::string declared_instance(const Invocation& in, const JsonValue& page) {
+  std::string instance = in.flags.text("instance");
+  const std::string given = ascii::lower(instance);
+  size_t found = 0;
+  for (const JsonValue& item : page["items"].elements()) {
+    if (item["service"].text() != ascii::lower(in.words.front())) continue;
+    if (item["instance"].text() == given) return given;
+    if (given.empty() || name_in_use(item) == given) {
+      instance = ++found == 1 ? item["instance"].text() : "";
+    }
+  }
+  return instance;
+}
+
 Exit service_path(const Invocation& in, LocalProxy& proxy, std::string_view part,
                   std::string& path) {
   const std::string& name = in.words.front();
-  std::string instance = in.flags.text("instance");
+  const std::string& instance = in.flags.text("instance");
   for (const unsigned char c : name + instance) {
     if (std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.') continue;
     return bad_arguments("names of services and instances are of letters, digits, '-', '_', '.'");
   }
-  if (instance.empty()) {
-    JsonValue page;
+  // A name that the proxy has extended contains a hyphen.
+  JsonValue page;
+  if (instance.empty() || instance.find('-') != std::string::npos) {
     CTL_RETURN_IF_FAILED(proxy.list(page));
-    size_t found = 0;
-    for (const auto& item : page["items"].elements()) {
-      if (item["service"].text() != name) continue;
-      instance = ++found == 1 ? item["instance"].text() : "";
-    }
   }
   path = "/local/services/" + name;
-  add_parameter(path.append(part), "instance", instance);
+  add_parameter(path.append(part), "instance", declared_instance(in, page));
   return {};
 }
 
@@ -211,7 +228,7 @@ Exit wait_for_leftovers(LocalProxy& proxy, const JsonValue& drain) {
 Exit named_instances(const Invocation& in, LocalProxy& proxy, std::vector<JsonValue>& instances) {
   JsonValue page;
   CTL_RETURN_IF_FAILED(proxy.list(page));
-  const std::string instance = ascii::lower(in.flags.text("instance"));
+  const std::string instance = in.words.empty() ? "" : declared_instance(in, page);
   for (const JsonValue& each : page["items"].elements()) {
     if (in.words.empty() || (each["service"].text() == ascii::lower(in.words.front()) &&
                              (instance.empty() || each["instance"].text() == instance))) {
@@ -232,32 +249,62 @@ void wait_for_caches(const std::vector<JsonValue>& instances) {
   if (longest_s > 0) std::this_thread::sleep_for(std::chrono::seconds(longest_s + 1));
 }
 
+Exit send_drain(Invocation& in, LocalProxy& proxy, uint64_t min_healthy, JsonValue& changed) {
+  std::string part = "/drain";
+  if (in.flags.boolean("until-restart")) add_parameter(part, "until", "restart");
+  if (min_healthy > 0) add_parameter(part, "min-healthy", std::to_string(min_healthy));
+  return send_change(in, proxy, "PUT", part, in.flags.text("reason"), changed);
+}
+
+Exit wait_for_drain(const Invocation& in, LocalProxy& proxy, const JsonValue& changed) {
+  CTL_RETURN_IF_FAILED(
+      wait_for_cluster(in, proxy, in.words.empty() ? "" : service_id(changed), true));
+  return wait_for_leftovers(proxy, changed);
+}
+
+// Whether this answer comes from a proxy of 0.5.0 or earlier, or from one whose guard does not fit
+// into a transaction.
+bool cannot_guard(const JsonValue& answer) {
+  return answer["code"].integer() == static_cast<int>(StatusCode::kUnimplemented) ||
+         answer["message"].text() == "unknown parameter min-healthy";
+}
+
+// Counts before and after the drain, and undoes it if too few instances remain.
+Exit drain_with_own_guard(Invocation& in, LocalProxy& proxy, uint64_t min_healthy,
+                          JsonValue& changed) {
+  std::vector<JsonValue> instances;
+  CTL_RETURN_IF_FAILED(named_instances(in, proxy, instances));
+  DrainGuard guard(proxy, min_healthy);
+  CTL_RETURN_IF_FAILED(guard.start(instances));
+  CTL_RETURN_IF_FAILED(send_drain(in, proxy, /*min_healthy=*/0, changed));
+  Exit outcome = wait_for_drain(in, proxy, changed);
+  if (!guard.active()) return outcome;
+  if (outcome.ok()) {
+    outcome = guard.check();
+  } else {
+    outcome.message =
+        "not drained: the members did not confirm the drain, which --min-healthy needs";
+  }
+  // A pending drain would take effect later, without the guard.
+  if (!outcome.ok()) CTL_RETURN_IF_FAILED(send_change(in, proxy, "DELETE", "/drain", "", changed));
+  return outcome;
+}
+
 Exit drain(Invocation& in) {
-  const bool until_restart = in.flags.boolean("until-restart");
-  if (until_restart && !in.words.empty()) return bad_arguments("--until-restart requires --host");
+  if (in.flags.boolean("until-restart") && !in.words.empty()) {
+    return bad_arguments("--until-restart requires --host");
+  }
   const uint64_t min_healthy = in.flags.unsigned_integer("min-healthy");
   LocalProxy proxy;
   CTL_RETURN_IF_FAILED(proxy.connect(in));
   std::vector<JsonValue> instances;
-  if (min_healthy > 0 || in.flags.boolean("wait")) {
-    CTL_RETURN_IF_FAILED(named_instances(in, proxy, instances));
-  }
-  DrainGuard guard(proxy, min_healthy);
-  CTL_RETURN_IF_FAILED(guard.start(instances));
+  if (in.flags.boolean("wait")) CTL_RETURN_IF_FAILED(named_instances(in, proxy, instances));
   JsonValue changed;
-  CTL_RETURN_IF_FAILED(send_change(in, proxy, "PUT",
-                                   until_restart ? "/drain?until=restart" : "/drain",
-                                   in.flags.text("reason"), changed));
-  Exit outcome = wait_for_cluster(in, proxy, in.words.empty() ? "" : service_id(changed), true);
-  if (!outcome.ok() && guard.active()) {
-    outcome.message =
-        "not drained: the members did not confirm the drain, which --min-healthy needs";
-  }
-  if (outcome.ok()) outcome = wait_for_leftovers(proxy, changed);
-  if (outcome.ok()) outcome = guard.check();
-  // A pending drain would take effect later, without the guard.
-  if (!outcome.ok() && guard.active()) {
-    CTL_RETURN_IF_FAILED(send_change(in, proxy, "DELETE", "/drain", "", changed));
+  Exit outcome = send_drain(in, proxy, min_healthy, changed);
+  if (outcome.ok()) {
+    outcome = wait_for_drain(in, proxy, changed);
+  } else if (min_healthy > 0 && cannot_guard(changed)) {
+    outcome = drain_with_own_guard(in, proxy, min_healthy, changed);
   }
   CTL_RETURN_IF_FAILED(outcome);
   if (in.flags.boolean("wait")) wait_for_caches(instances);
@@ -289,7 +336,7 @@ std::vector<std::string> service_row(const JsonValue& service) {
   const std::chrono::seconds lasted(service["for_ms"].integer() / 1000);
   const char* const absent = holds("drained") ? "drained" : "not registered";
   return {text("service"),
-          text("instance"),
+          name_in_use(service),
           text("address"),
           holds("registered") && !text("address").empty() ? "registered" : absent,
           text("state"),

@@ -7,7 +7,6 @@
 namespace gatehouse::ctl {
 
 Exit DrainGuard::start(const std::vector<JsonValue>& instances) {
-  if (min_healthy_ == 0) return {};
   for (const JsonValue& instance : instances) {
     // Until its first check, a record from before the proxy's restart may be serving.
     const bool serves = !instance["drained"].is_true() && instance["state"].text() != "unhealthy";

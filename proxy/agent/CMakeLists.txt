@@ -4,6 +4,6 @@ add_subdirectory(registration)
 add_subdirectory(templates)
 
 gatehouse_library(proxy_agent COLD
-  SOURCES agent.cc api.cc
+  SOURCES agent.cc api.cc drain_guard.cc
   DEPS etcd_access proxy_host_records proxy_registration proxy_templates proxy_upstream
   PRIVATE_DEPS common_codec common_web etcd_gateway proxy_dns_message)

@@ -39,6 +39,7 @@ Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions o
       tls_dialers_(loop, kDialTimeoutMs, logger_) {}
 
 void Agent::begin(const std::string& inherited) {
+  on_duty_ = true;
   services_.reset();  // first, because it removes its metrics
   services_ = std::make_unique<LocalServices>(
       loop_, members_, dialer_, commands_, options_.services, metrics_, logger_,
@@ -54,17 +55,16 @@ void Agent::begin(const std::string& inherited) {
 }
 
 void Agent::declare(const Declared& declared) {
-  rejected_ = declared.rejected;
-  metrics_.rejected.set(static_cast<double>(rejected_.size()));
+  metrics_.rejected.set(static_cast<double>(declared.rejected.size()));
+  problems_ = declared.rejected;
+  problems_.insert(problems_.end(), declared.warnings.begin(), declared.warnings.end());
   registers_ = !declared.services.empty() || !options_.services.group.empty();
-  if (address_.empty() && !host_address_ &&
-      (registers_ || !declared.templates.empty() || options_.services.has_files)) {
+  if (address_.empty() && !host_address_ && (registers_ || !declared.templates.empty())) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
   if (registers_ && !tick_timer_.armed()) tick();
-  services_->set_removed(declared.removed);
   services_->declare(declared.services, declared.drained);
   if (std::exchange(seen_resumes_, declared.resumes) != declared.resumes) services_->verify();
   if (!templates_ && !declared.templates.empty()) {
@@ -78,13 +78,43 @@ void Agent::declare(const Declared& declared) {
   if (templates_) templates_->declare(declared.templates);
 }
 
+void Agent::guard_drain(const std::string& id, uint64_t min_healthy, DrainGuard::Done done) {
+  if (!on_duty_) return done(unavailable("not drained: the proxy is starting or stopping"));
+  std::vector<DrainGuard::Instance> leaving;
+  for (const auto& [key, instance] : services_->instances()) {
+    const Instance& checks = *instance.checks;
+    // Until its first check, a record from before the proxy's restart may be serving. An instance
+    // that is not in DNS needs no guard, so a broken one can always be replaced.
+    const bool serves = !checks.drained() && checks.state() != Health::State::kUnhealthy;
+    if (!serves || (id != kWholeHost && id != instance.service.id())) continue;
+    if (instance.host.empty()) {
+      return done(unavailable("not drained: the proxy does not know this host's address yet"));
+    }
+    leaving.push_back({instance.key, checks.address(), services_->has_marker(instance.key)});
+  }
+  if (leaving.empty()) return done(Status());
+  std::erase_if(guards_, [](const DrainGuard& guard) { return guard.finished(); });
+  guards_.emplace_back(loop_, members_, options_.services.prefix, std::move(leaving), min_healthy,
+                       [this, id, done = std::move(done)](const Status& status) {
+                         // A failed transaction may have deleted the records all the same.
+                         status.ok() ? services_->set_leaving(id, true) : services_->verify();
+                         done(status);
+                       });
+}
+
+void Agent::end_guard(const std::string& id) {
+  if (services_) services_->set_leaving(id, false);
+}
+
 std::string Agent::hand_over() {
+  on_duty_ = false;
   templates_.reset();
   own_record_.reset();
   return services_ ? services_->hand_over() : "";
 }
 
 void Agent::withdraw(UniqueFunction<void()> done) {
+  on_duty_ = false;
   templates_.reset();  // the next process may start while this one drains
   if (!services_) return loop_.post(std::move(done));
   services_->withdraw([this, done = std::move(done)]() mutable {
@@ -101,7 +131,7 @@ void Agent::describe_templates(debug::Part& part) const {
 }
 
 void Agent::describe_rejected(debug::Part& part) const {
-  for (const std::string& error : rejected_) {
+  for (const std::string& error : problems_) {
     if (part.item()) part.add("error", error);
   }
 }
@@ -111,12 +141,14 @@ void Agent::tick() {
   if (options_.member_tls != nullptr) {
     services_->set_certificate_expiry(first_expiry(*options_.member_tls));
   }
-  for (const Declaration& service : services_->expired()) {
-    catalog_.executor().post([&catalog = catalog_, service] { catalog.remove_expired(service); });
+  for (const auto& [key, instance] : services_->instances()) {
+    if (!on_duty_ || !instance.checks->expired()) continue;
+    catalog_.executor().post(
+        [&catalog = catalog_, service = instance.service] { catalog.remove_expired(service); });
   }
   // A new connection may lead to a restored cluster.
   const uint64_t last = upstream_.last_connection();
-  if (std::exchange(seen_connection_, last) != last) services_->reconcile();
+  if (std::exchange(seen_connection_, last) != last) services_->on_reconnected();
 }
 
 void Agent::on_address(const std::string& address) {

@@ -7,6 +7,7 @@
 // Thread: the loop's, which is also the upstream's.
 #pragma once
 
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,6 +23,7 @@
 #include "common/tls/reloading_context.h"
 #include "proxy/agent/checks/tls_dialers.h"
 #include "proxy/agent/declarations/catalog.h"
+#include "proxy/agent/drain_guard.h"
 #include "proxy/agent/registration/host_address.h"
 #include "proxy/agent/registration/local_services.h"
 #include "proxy/agent/templates/templates.h"
@@ -46,10 +48,18 @@ class Agent {
   Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
         metrics::Registry& registry, Catalog& catalog, registration::Roster& roster);
 
+  // May be called on any thread.
+  env::Executor& executor() const { return loop_; }
+
   // `inherited` is empty, or the result of hand_over() in this or the previous process.
   void begin(const std::string& inherited);
   // On duty. Replaces all earlier declarations.
   void declare(const Declared& declared);
+  // Deletes the records of a service or of kWholeHost, if enough other instances remain. After a
+  // success, they stay deleted until end_guard(), by when the drain should have been declared.
+  // `done` may be called at once.
+  void guard_drain(const std::string& id, uint64_t min_healthy, DrainGuard::Done done);
+  void end_guard(const std::string& id);
   // Leaves the records and files in place for the next process, and returns what that needs.
   std::string hand_over();
   // Deregisters the host. `done` is called in a later turn.
@@ -57,7 +67,7 @@ class Agent {
 
   void describe_services(debug::Part& part) const;
   void describe_templates(debug::Part& part) const;
-  // An item for each error in the declarations.
+  // An item for each error and warning about the declarations.
   void describe_rejected(debug::Part& part) const;
 
  private:
@@ -81,7 +91,9 @@ class Agent {
   std::unique_ptr<templates::Templates> templates_;  // from the first template on
   std::unique_ptr<registration::Registration> own_record_;
   std::unique_ptr<templates::PrefixSet> proxy_records_;
-  std::vector<std::string> rejected_;
+  std::list<DrainGuard> guards_;
+  std::vector<std::string> problems_;
+  bool on_duty_ = false;
   bool registers_ = false;  // it has a service or a group
   uint64_t seen_connection_ = 0;
   uint64_t seen_resumes_ = 0;

@@ -1,10 +1,12 @@
 #include "proxy/agent/api.h"
 
 #include <algorithm>
+#include <atomic>
 #include <optional>
 #include <set>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/prefix.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
@@ -14,6 +16,7 @@
 #include "etcd/client/methods.h"
 #include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
+#include "proxy/agent/agent.h"
 #include "proxy/agent/declarations/fields.h"
 #include "proxy/agent/declarations/record.h"
 #include "proxy/dns/name.h"
@@ -37,7 +40,9 @@ struct Change {
   std::string text;     // the entry to add, or the reason
   Heartbeat heartbeat;
   bool until_restart = false;
+  uint64_t min_healthy = 0;
 
+  std::string id() const { return whole_host() ? kWholeHost : service.id(); }
   bool whole_host() const { return service.name.empty(); }
   bool is_heartbeat() const { return action == Action::kPass || action == Action::kFail; }
 
@@ -46,8 +51,7 @@ struct Change {
     if (action == Action::kRemove) return catalog.remove(service.id());
     if (is_heartbeat()) return catalog.report(service.id(), heartbeat);
     if (until_restart) return catalog.drain_until_restart(text);
-    return catalog.set_drained(whole_host() ? kWholeHost : service.id(), action == Action::kDrain,
-                               text);
+    return catalog.set_drained(id(), action == Action::kDrain, text);
   }
 };
 
@@ -113,6 +117,10 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
     } else if (parameter == "until" && value == "restart" && change.whole_host() &&
                route.action == Change::Action::kDrain) {
       change.until_restart = true;
+    } else if (parameter == "min-healthy" && route.action == Change::Action::kDrain) {
+      const std::optional<uint64_t> count = ascii::parse_integer<uint64_t>(value);
+      if (!count) return invalid_argument("min-healthy must be a number of instances");
+      change.min_healthy = *count;
     } else if (parameter == "reason" && route.takes_reason) {
       change.text = value.substr(0, kMaxReasonBytes);  // a long reason must not prevent the change
     } else {
@@ -160,10 +168,57 @@ Result<Change> change_of(const http::RequestHead& head, const std::string& body,
       "/debug/services");
 }
 
+// Null once the client has gone. Other threads may only test for that.
+using Client = std::atomic<http::ServerStream*>;
+
+// An accepted request, on the catalog's executor.
+struct Job {
+  void start() const {
+    if (change.min_healthy == 0) return answer(change.apply(context.catalog));
+    if (context.agent == nullptr) return answer(unavailable("not drained: there are no members"));
+    context.agent->executor().post([job = *this] {
+      job.context.agent->guard_drain(
+          job.change.id(), job.change.min_healthy, [job](const Status& status) {
+            job.context.catalog.executor().post([job, status] { job.on_guarded(status); });
+          });
+    });
+  }
+
+  void on_guarded(const Status& status) const {
+    if (!status.ok()) return answer(status);
+    // A client that has given up has reported the instance as not drained.
+    if (*client != nullptr) answer(change.apply(context.catalog));
+    context.agent->executor().post(
+        [agent = context.agent, id = change.id()] { agent->end_guard(id); });
+  }
+
+  void answer(const Status& status) const {
+    codec::JsonWriter json;
+    json.begin_object();
+    if (change.whole_host() || change.action == Change::Action::kDrain) {
+      const uint64_t up_ms = context.catalog.executor().now_ms() - context.catalog.started_ms();
+      json.field("host", context.catalog.host_name());
+      json.field("leftovers_ms", std::max(context.options.record_lifetime_ms, up_ms) - up_ms);
+    }
+    if (!change.whole_host()) {
+      json.field("service", change.service.name).field("instance", change.service.instance);
+    }
+    web::Answer answer{.body = json.end_object().take() + '\n'};
+    if (!status.ok()) answer = gateway::error_answer(status);
+    context.executor.post([client = client, answer = std::move(answer)] {
+      if (http::ServerStream* const stream = *client) web::send(*stream, answer, web::Cors::none());
+    });
+  }
+
+  Change change;
+  ApiContext context;
+  std::shared_ptr<Client> client;
+};
+
 class ApiRequest final : public http::StreamHandler {
  public:
   ApiRequest(http::ServerStream& stream, const ApiContext& context)
-      : stream_(std::make_shared<http::ServerStream*>(&stream)),
+      : stream_(std::make_shared<Client>(&stream)),
         context_(context),
         caller_(stream, context.members, kAuthorizeTimeoutMs),
         grace_(context.executor, [this] {
@@ -203,7 +258,7 @@ class ApiRequest final : public http::StreamHandler {
   }
 
  private:
-  http::ServerStream& stream() { return **stream_; }
+  http::ServerStream& stream() { return *stream_->load(); }
   void refuse(const Status& why) {
     web::send(stream(), gateway::error_answer(why), web::Cors::none());
   }
@@ -263,24 +318,7 @@ class ApiRequest final : public http::StreamHandler {
 
   void apply() {
     grace_.cancel();
-    const auto run = [change = change_, context = context_, waiting = stream_] {
-      const Status status = change.apply(context.catalog);
-      codec::JsonWriter json;
-      json.begin_object();
-      if (change.whole_host() || change.action == Change::Action::kDrain) {
-        const uint64_t up_ms = context.catalog.executor().now_ms() - context.catalog.started_ms();
-        json.field("host", context.catalog.host_name());
-        json.field("leftovers_ms", std::max(context.options.record_lifetime_ms, up_ms) - up_ms);
-      }
-      if (!change.whole_host()) {
-        json.field("service", change.service.name).field("instance", change.service.instance);
-      }
-      web::Answer answer{.body = json.end_object().take() + '\n'};
-      if (!status.ok()) answer = gateway::error_answer(status);
-      context.executor.post([waiting, answer = std::move(answer)] {
-        if (*waiting != nullptr) web::send(**waiting, answer, web::Cors::none());
-      });
-    };
+    const auto run = [job = Job{change_, context_, stream_}] { job.start(); };
     // A script may have saved the service's declaration just before this request.
     const bool needs_files =
         change_.action == Change::Action::kDrain || change_.action == Change::Action::kResume;
@@ -289,7 +327,7 @@ class ApiRequest final : public http::StreamHandler {
     });
   }
 
-  const std::shared_ptr<http::ServerStream*> stream_;  // null once the client has gone
+  const std::shared_ptr<Client> stream_;
   const ApiContext context_;
   std::string body_;
   Change change_;

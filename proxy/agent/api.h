@@ -10,7 +10,7 @@
 //   DELETE /local/host/drain                      resumes those that are not drained themselves
 //
 // ?instance=I selects an instance other than the host's default. A drain of the host with
-// ?until=restart is not stored.
+// ?until=restart is not stored. With ?min-healthy=N, a drain must first pass drain_guard.h.
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key or, for
@@ -30,6 +30,8 @@
 
 namespace gatehouse::agent {
 
+class Agent;
+
 struct ApiOptions {
   std::string prefix;  // of the records' keys, as clients see them
   std::string domain;
@@ -48,6 +50,7 @@ struct ApiContext {
   env::Executor& executor;        // the stream's
   etcd::PasswordTarget& members;  // for calls with the client's credentials
   Catalog& catalog;
+  Agent* agent;  // null without --endpoints. Tasks for it are posted from the catalog's executor
   ApiOptions options;
   Trust trust;
 };

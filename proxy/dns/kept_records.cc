@@ -1,5 +1,6 @@
 #include "proxy/dns/kept_records.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proto/rpc.pb.h"
@@ -12,28 +13,40 @@ KeptRecords::KeptRecords(env::Executor& executor, kept::Host& host, std::functio
           host, [this](const std::string& key) { return live_.find(key) != nullptr; },
           [this, on_change = std::move(on_change)] {
             on_change();
-            if (instances_.settled()) wake();
+            wake_due();
           }) {}
 
 bool KeptRecords::use(const std::vector<std::string>& paths, bool may_wait) {
   using Use = kept::KeptInstances::Use;
-  may_wait = may_wait && executor_.now_ms() < started_ms_ + kStartMs && waiters() < kMaxWaiters;
-  bool waits = false;
+  may_wait = may_wait && waiters() < kMaxWaiters;
+  awaited_.clear();
   for (const std::string& path : paths) {
     instances_.use(path, may_wait ? Use::kAwaited : Use::kOnce);
-    waits = waits || (may_wait && instances_.pending(path));
+    if (may_wait && instances_.pending(path)) awaited_.push_back(path);
   }
-  return waits;
+  return !awaited_.empty();
 }
 
 void KeptRecords::wait(UniqueFunction<void()> ready) {
-  waiters_.push_back(std::move(ready));
+  waiters_.push_back({std::move(awaited_), executor_.now_ms() + kMaxWaitMs, std::move(ready)});
   if (!timer_.armed()) timer_.arm(kMaxWaitMs);
 }
 
 void KeptRecords::wake() {
   timer_.cancel();
-  for (auto& ready : std::exchange(waiters_, {})) ready();
+  for (Waiter& waiter : std::exchange(waiters_, {})) waiter.ready();
+}
+
+void KeptRecords::wake_due() {
+  const uint64_t now = executor_.now_ms();
+  const auto is_pending = [this](const std::string& path) { return instances_.pending(path); };
+  std::vector<Waiter> due;
+  for (Waiter& waiter : std::exchange(waiters_, {})) {
+    const bool waits = now < waiter.until_ms && std::ranges::any_of(waiter.paths, is_pending);
+    (waits ? waiters_ : due).push_back(std::move(waiter));
+  }
+  waiters_.empty() ? timer_.cancel() : timer_.arm(waiters_.front().until_ms - now);
+  for (Waiter& waiter : due) waiter.ready();
 }
 
 mirror::Tree KeptRecords::merge(const mirror::Tree& live) {

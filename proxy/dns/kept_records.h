@@ -15,18 +15,16 @@ namespace gatehouse::dns {
 
 class KeptRecords {
  public:
-  static constexpr uint64_t kStartMs = 60'000;
   static constexpr uint64_t kMaxWaitMs = 500;
   static constexpr size_t kMaxWaiters = 256;
 
   // `on_change` is called from a later turn when merge() may have another result for the same keys.
   KeptRecords(env::Executor& executor, kept::Host& host, std::function<void()> on_change);
 
-  // Notes that a query has used these paths. Returns true if it should wait(), which it does only
-  // with `may_wait` and soon after the start: a program that starts with the host may resolve a
-  // name only once.
+  // Notes that a query has used these paths. Returns true if it `may_wait`, and should wait() for
+  // the search of their kept instances: a program may resolve a name only once.
   bool use(const std::vector<std::string>& paths, bool may_wait);
-  // `ready` is called from a later turn, within kMaxWaitMs.
+  // Directly after use(). `ready` is called from a later turn, within kMaxWaitMs.
   void wait(UniqueFunction<void()> ready);
   // Ends every wait now.
   void wake();
@@ -35,10 +33,18 @@ class KeptRecords {
   mirror::Tree merge(const mirror::Tree& live);
 
  private:
+  struct Waiter {
+    std::vector<std::string> paths;
+    uint64_t until_ms;
+    UniqueFunction<void()> ready;
+  };
+
+  void wake_due();
+
   env::Executor& executor_;
-  const uint64_t started_ms_ = executor_.now_ms();
-  std::vector<UniqueFunction<void()>> waiters_;
-  env::Timer timer_{executor_, [this] { wake(); }};
+  std::vector<std::string> awaited_;  // the pending paths of the latest use()
+  std::vector<Waiter> waiters_;       // the oldest first
+  env::Timer timer_{executor_, [this] { wake_due(); }};
   mirror::Tree live_;
   mirror::Tree added_;  // reused, so that the index does not see them change
   kept::KeptInstances instances_;

@@ -23,6 +23,20 @@ bool is_final(const Status& status) {
          etcd::errors::kTooManyOps.matches(status) || etcd::errors::kUserEmpty.matches(status);
 }
 
+// A transaction that succeeds if the keys of all these reads exist. Without operations, it is
+// serializable.
+etcdserverpb::TxnRequest all_exist(const etcdserverpb::TxnRequest& reads) {
+  etcdserverpb::TxnRequest request;
+  for (const etcdserverpb::RequestOp& read : reads.success()) {
+    etcdserverpb::Compare& exists = *request.add_compare();
+    exists.set_key(read.request_range().key());
+    exists.set_target(etcdserverpb::Compare::VERSION);
+    exists.set_result(etcdserverpb::Compare::GREATER);
+    exists.set_version(0);
+  }
+  return request;
+}
+
 }  // namespace
 
 Host::Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
@@ -33,7 +47,7 @@ Host::Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& diale
       logger_(std::move(logger)),
       count_(registry.gauge("gatehouse_proxy_kept_instances",
                             "Instances with an expired lease that this proxy keeps in DNS or "
-                            "templates because their port accepts connections.")),
+                            "templates because their process responds.")),
       probes_(executor, dialer) {}
 
 std::map<std::string_view, std::string_view> Host::kept() const {
@@ -92,7 +106,7 @@ void KeptInstances::use(std::string_view path, Use how) {
 
 // Any client can query new names, so the searches are spaced.
 void KeptInstances::schedule_search() {
-  constexpr uint64_t kAwaitedSearchMs = 50;
+  constexpr uint64_t kAwaitedSearchMs = 10;
   if (searcher_.busy() || unsearched_.empty()) return;
   const uint64_t now = executor_.now_ms();
   const uint64_t due_ms =
@@ -166,6 +180,7 @@ uint32_t KeptInstances::set_record(Suspect& suspect, std::string_view value) {
   suspect.value = value;
   suspect.address = net::Address{.host = record.host, .port = record.port}.to_string();
   suspect.keep_ms = uint64_t{record.keep_s} * 1000;
+  suspect.ttl_s = record.ttl_s;
   return record.ttl_s;
 }
 
@@ -201,7 +216,7 @@ void KeptInstances::on_put(std::string_view key) {
 
 void KeptInstances::drop(const std::string& key, std::string_view why) {
   const Suspect& suspect = suspects_.at(key);
-  if (suspect.confirmed && suspect.accepting) {
+  if (suspect.confirmed && suspect.responded) {
     LOG_WARN_LIMITED(host_.logger_, "no longer keeping an expired instance", {"key", key},
                      {"reason", why});
   }
@@ -234,7 +249,10 @@ bool KeptInstances::pending(const std::string& path) const {
 
 // The reads are serializable, so that a drain also holds if the quorum is lost right after it. The
 // next round corrects the answer of a member that lags.
-void KeptInstances::read_markers(const std::string& after) {
+//
+// Markers that have been read before are only tested for existence, which has a short answer. They
+// are read again if one of them is missing.
+void KeptInstances::read_markers(const std::string& after, bool one_is_missing) {
   if (after.empty()) read_again_ = false;
   etcdserverpb::TxnRequest request;
   std::vector<std::pair<std::string, uint64_t>> asked;  // each key, and its since_ms
@@ -247,13 +265,20 @@ void KeptInstances::read_markers(const std::string& after) {
     range.set_serializable(true);
   }
   if (asked.empty()) {
-    if (!suspects_.empty()) read_timer_.arm(read_again_ ? 0 : kReadMs);
+    if (!suspects_.empty()) read_timer_.arm(read_again_ ? 0 : pause_ms());
     return;
   }
-  reader_.call(client::kTxn, request, [this, asked](const Status& status, const auto& markers) {
+  const auto is_confirmed = [this](const auto& each) { return suspects_.at(each.first).confirmed; };
+  const bool tests = !one_is_missing && std::ranges::all_of(asked, is_confirmed);
+  if (tests) request = all_exist(request);
+  reader_.call(client::kTxn, request, [=, this](const Status& status, const auto& markers) {
     failing_ = !status.ok();
     if (failing_) report_timer_.arm(0);
     if (!status.ok() && !is_final(status)) return on_read_failed(status);
+    if (tests) {
+      const bool missing = !markers.succeeded();
+      return read_markers(missing ? after : asked.back().first, missing);
+    }
     if (!status.ok()) {
       LOG_WARN_LIMITED(host_.logger_, "cannot keep expired instances",
                        {"prefix", host_.keys_.statuses()}, {"error", status.message()});
@@ -268,6 +293,18 @@ void KeptInstances::read_markers(const std::string& after) {
     }
     read_markers(asked.back().first);
   });
+}
+
+// Many markers are read less often. `service drain --wait` waits for an instance's TTL and one more
+// second, which must cover the pause, the reads, and the second for which the answers are cached.
+uint64_t KeptInstances::pause_ms() const {
+  constexpr uint64_t kPauseMsPerInstance = 4;
+  constexpr uint64_t kMaxPauseMs = 4000;
+  uint64_t ms = std::min(kPauseMsPerInstance * suspects_.size(), kMaxPauseMs);
+  for (const auto& [key, suspect] : suspects_) {
+    ms = std::min(ms, uint64_t{std::max(suspect.ttl_s, 1U) - 1} * 1000);
+  }
+  return std::max(ms, kReadMs);
 }
 
 void KeptInstances::on_read_failed(const Status& why) {
@@ -296,19 +333,18 @@ void KeptInstances::on_marker(const std::string& key, const etcdserverpb::RangeR
   }
   if (suspect.address != known_address) {
     suspect.reads_left = 0;
-    suspect.accepting = false;
+    suspect.responded = false;
   }
   suspect.confirmed = true;
   LOG_WARN_LIMITED(host_.logger_,
-                   "the lease of an instance has expired; keeping it while its port accepts "
-                   "connections",
+                   "the lease of an instance has expired; keeping it while it responds",
                    {"key", key}, {"address", suspect.address},
                    {"at-most", std::chrono::milliseconds(suspect.keep_ms)});
   probe(key, suspect);
   report_timer_.arm(0);
 }
 
-// ---- their ports
+// ---- their processes
 
 void KeptInstances::tick() {
   const uint64_t now = executor_.now_ms();
@@ -330,15 +366,15 @@ void KeptInstances::tick() {
 }
 
 void KeptInstances::probe(const std::string& key, Suspect& suspect) {
-  suspect.probe = host_.probes_.start(suspect.address, [this, key, &suspect](bool accepted) {
+  suspect.probe = host_.probes_.start(suspect.address, [this, key, &suspect](bool responds) {
     const bool kept = suspect.kept();
     suspect.probe.reset();
-    suspect.accepting = suspect.accepting || accepted;
-    suspect.failures = accepted ? 0 : suspect.failures + 1;
-    suspect.probe_at_ms = executor_.now_ms() + (accepted ? kProbeMs : kReadMs);
-    if (!accepted || !kept) report_timer_.arm(0);
+    suspect.responded = suspect.responded || responds;
+    suspect.failures = responds ? 0 : suspect.failures + 1;
+    suspect.probe_at_ms = executor_.now_ms() + (responds ? kProbeMs : kReadMs);
+    if (!responds || !kept) report_timer_.arm(0);
     // It is not probed again, because its address may be given to another host.
-    if (suspect.failures == kMaxFailures) drop(key, "its port accepts no connections");
+    if (suspect.failures == kMaxFailures) drop(key, "its process does not respond");
   });
 }
 

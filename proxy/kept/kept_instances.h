@@ -7,7 +7,7 @@
 //
 //   record is deleted ──> held, up to kMaxHoldMs ── no marker ──────────────────> dropped
 //                              │                                                    ^
-//   first use of a name ──> marker found ──> served while its port accepts ─────────┘
+//   first use of a name ──> marker found ──> served while its process responds ─────┘
 //                                            (marker gone, three failed probes, or time is up)
 //
 // A held instance is served until its marker has been read and its port probed. While the marker
@@ -66,7 +66,7 @@ class Host {
 
 class KeptInstances {
  public:
-  static constexpr uint64_t kReadMs = 1000;   // between reads of the markers
+  static constexpr uint64_t kReadMs = 1000;   // the shortest pause between reads of the markers
   static constexpr uint64_t kProbeMs = 5000;  // between probes of a port
   static constexpr int kMaxFailures = 3;      // the first one already hides the instance
   static constexpr size_t kMaxInstances = 2000;
@@ -108,16 +108,17 @@ class KeptInstances {
   struct Suspect {
     bool served() const { return failures == 0 && (held() || kept()); }
     bool held() const { return reads_left != 0; }
-    bool kept() const { return confirmed && accepting && failures == 0; }
+    bool kept() const { return confirmed && responded && failures == 0; }
     bool undecided() const { return !served() && failures == 0; }
 
     std::string value;
     std::string address;
     uint64_t since_ms = 0;
     uint64_t keep_ms = 0;
+    uint32_t ttl_s = 0;
     uint32_t reads_left = 0;  // that may fail before it is no longer held
     bool confirmed = false;   // its marker has been read
-    bool accepting = false;   // it has accepted a probe
+    bool responded = false;   // it has passed a probe
     int failures = 0;         // of consecutive probes
     uint64_t probe_at_ms = 0;
     std::shared_ptr<PortProbes::Probe> probe;
@@ -133,7 +134,8 @@ class KeptInstances {
   void schedule_search();
   void search();
   void on_found(const etcdserverpb::TxnResponse& markers);
-  void read_markers(const std::string& after);
+  void read_markers(const std::string& after, bool one_is_missing = false);
+  uint64_t pause_ms() const;
   void on_read_failed(const Status& why);
   void end_hold(const std::string& key, Suspect& suspect, std::string_view why);
   void on_marker(const std::string& key, const etcdserverpb::RangeResponse& marker);

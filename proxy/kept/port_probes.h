@@ -1,4 +1,8 @@
-// PortProbes: tests whether ports accept connections, with a bounded number of attempts at once.
+// PortProbes: tests whether processes respond, with a bounded number of attempts at once.
+//
+// A probe connects and closes its own side without sending anything. It passes when the server
+// closes the connection or sends anything. Connecting proves nothing, because the kernel of a hung
+// host still accepts.
 //
 // Thread: the executor's.
 #pragma once
@@ -19,6 +23,7 @@ class PortProbes {
  public:
   static constexpr size_t kMaxRunning = 512;
   static constexpr uint64_t kTimeoutMs = 2000;
+  static constexpr uint64_t kPauseMs = 1000;
 
   // Releasing it cancels the probe, also within `done`.
   class Probe;
@@ -26,8 +31,10 @@ class PortProbes {
   // Both outlive it, and it outlives its probes.
   PortProbes(env::Executor& executor, net::Dialer& dialer) : executor_(executor), dialer_(dialer) {}
 
-  // `done` is called once, from a later turn. Probes start in the order of the calls.
-  std::shared_ptr<Probe> start(std::string address, std::function<void(bool accepted)> done);
+  // `done` is called once, from a later turn. Probes start in the order of the calls. A failed
+  // attempt is repeated after kPauseMs, until there have been `attempts`.
+  std::shared_ptr<Probe> start(std::string address, std::function<void(bool responds)> done,
+                               int attempts = 1);
 
  private:
   void start_waiting();

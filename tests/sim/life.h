@@ -16,6 +16,7 @@ struct LifeOptions {
   log::Logger logger;  // of the members
   bool autopilot = false;  // system simulation: for this seed too, not only for every fifth
   bool histories = false;  // every seed runs one of system/history_incidents.h
+  bool hosts = false;      // every seed runs system/host_incidents.h
   bool watches = false;    // every seed has the clients of system/watch_streams.h
 };
 

@@ -8,6 +8,7 @@
 //   ... --raft                                the Raft simulation instead of the system simulation
 //   ... --autopilot                           members run with --autopilot in every seed
 //   ... --histories                           only incidents about forces, copies and wrong volumes
+//   ... --hosts                               only faults of hosts whose services have keep-if-lost
 //   ... --watches                             only seeds with several watchers per stream
 //   ... --known-faults NAME                   an expected failure, or `all`: some seed must show it
 //
@@ -47,6 +48,7 @@ struct Arguments {
   bool raft = false;
   bool autopilot = false;
   bool histories = false;
+  bool hosts = false;
   bool watches = false;
   std::string_view known_faults;
 };
@@ -81,6 +83,8 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.autopilot = true;
     } else if (flag == "--histories") {
       out.histories = true;
+    } else if (flag == "--hosts") {
+      out.hosts = true;
     } else if (flag == "--watches") {
       out.watches = true;
     } else if (value == nullptr) {  // NOLINT(bugprone-branch-clone): the rest need a value
@@ -190,6 +194,7 @@ int run(const Arguments& arguments) {
     options.seed = seed;
     options.autopilot = arguments.autopilot;
     options.histories = arguments.histories;
+    options.hosts = arguments.hosts;
     options.watches = arguments.watches;
     options.print = arguments.verbose;
     if (arguments.verbose) options.logger = stderr_logger();
@@ -228,11 +233,12 @@ int run(const Arguments& arguments) {
 int main(int argc, char** argv) {
   const std::optional<Arguments> arguments = parse(argc, argv);
   if (!arguments) {
-    std::fprintf(stderr,
-                 "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-                 "[--twice] [--keep-going] "
-                 "[--raft | --autopilot | --histories | --watches | --known-faults NAME]\n",
-                 argv[0]);
+    std::fprintf(
+        stderr,
+        "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
+        "[--twice] [--keep-going] "
+        "[--raft | --autopilot | --histories | --hosts | --watches | --known-faults NAME]\n",
+        argv[0]);
     return kUsage;
   }
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) std::signal(signal, on_crash);

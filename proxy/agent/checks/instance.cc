@@ -34,7 +34,7 @@ double seconds_since_1970() {
 }
 
 std::string host_and_port(const std::string& host, uint16_t port) {
-  return port == 0 ? host : net::Address{.host = host, .port = port}.to_string();
+  return port == 0 || host.empty() ? host : net::Address{.host = host, .port = port}.to_string();
 }
 
 void append_failure(std::string& text, const Status& status) {
@@ -51,6 +51,7 @@ Instance::Instance(const Context& context, Declaration service, std::string host
       address_(host_and_port(host_, service_.port)),
       on_change_(std::move(on_change)),
       changed_ms_(context.executor.now_ms()) {
+  if (host_.empty()) return;
   for (const CheckOptions& check : service_.checks) {
     const auto verdict = inherited.extract(verdict_key(monitors_.size()));
     monitors_.emplace_back(context_, check, service_.id(),
@@ -114,6 +115,7 @@ void Instance::save(Verdicts& verdicts) const {
 }
 
 void Instance::update_state() {
+  if (host_.empty()) return;
   Health::State state = Health::State::kHealthy;
   uint32_t failed_checks = 0;
   for (size_t i = 0; i < monitors_.size() && failed_checks == 0; ++i) {
@@ -149,6 +151,7 @@ void Instance::describe(debug::Part& part) const {
   std::string latest;
   for (const Monitor& monitor : monitors_) append_failure(latest, monitor.latest());
   if (latest.empty() && state_ != Health::State::kUnknown) latest = "passed";
+  if (host_.empty()) latest = "waiting for this host's address; see --services-address";
   part.add("last_check", latest);
 }
 

@@ -35,7 +35,8 @@ class Instance {
   };
   using OnChange = std::function<void()>;
 
-  // Begins at once to check `host`, an IP address or a name. `on_change` comes from later turns; it
+  // Begins at once to check `host`, an IP address or a name. Without one, its state stays
+  // unknown. `on_change` comes from later turns; it
   // must not destroy the instance. What `context` refers to outlives it. Its checks take their
   // initial verdicts out of `inherited`.
   Instance(const Context& context, Declaration service, std::string host, Verdicts& inherited,

@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "common/base/trim.h"
 #include "common/config/config.h"
 #include "common/tls/context.h"
 #include "proxy/dns/name.h"
@@ -145,10 +146,6 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
   std::vector<std::string> paths = scan();
   for (const std::string& name : last_valid_.names()) {
     const std::string path = (std::filesystem::path(sources_.directory) / name).string();
-    const DeclaredFile former = last_valid(path);
-    for (const DeclaredFile::Entry& entry : former.entries) {
-      if (entry.service.keep_s != 0) removed_.push_back(entry.service);
-    }
     if (!directory_error_.empty()) paths.push_back(path);
     if (std::ranges::count(paths, path) == 0) last_valid_.remove(name);
   }
@@ -156,8 +153,6 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
     File& file = files_[path];
     file.seen = file_state(path);
     read(path, file);
-    for (const DeclaredFile::Entry& entry : file.content.entries)
-      std::erase(removed_, entry.service);
   }
   report();
   if (sources_.any()) timer_.arm(kLookMs);
@@ -251,6 +246,14 @@ void DeclaredFiles::read(const std::string& path, File& file) {
                     : "a changed services file is invalid; keeping its previous declarations",
               {"error", mistake});
   }
+  // A command that fails leaves its redirected output empty. The proxy's own file may always be so.
+  file.warning.clear();
+  if (bytes.ok() && trim(bytes->bytes).empty() && !(has_options && first)) {
+    file.warning =
+        path + " is empty, so any services and templates that it declared are removed; " +
+        "write generated files under another name, and rename them when they are complete";
+    LOG_WARN(logger_, "a services file is empty", {"warning", file.warning});
+  }
   if (!has_options && content.mistakes.empty()) {
     if (std::ranges::any_of(content.entries, has_headers)) {
       last_valid_.remove(path);
@@ -298,6 +301,7 @@ void DeclaredFiles::report() {
     for (const auto& [path, file] : files_) {
       if ((path == sources_.config_file) != has_options) continue;
       all.add(file.content);
+      if (!file.warning.empty()) all.declared.warnings.push_back(file.warning);
       for (const std::string& mistake : file.content.mistakes)
         all.declared.rejected.push_back(mistake);
     }
@@ -306,7 +310,6 @@ void DeclaredFiles::report() {
     all.declared.rejected.push_back(mistake);
     LOG_ERROR(logger_, "ignoring an invalid service entry", {"error", mistake});
   }
-  all.declared.removed = removed_;
   if (all.declared == reported_) return;
   reported_ = all.declared;
   on_change_(std::move(all.declared));

@@ -1,9 +1,11 @@
 #include "proxy/agent/declarations/record.h"
 
+#include <algorithm>
 #include <string_view>
 
 #include "common/codec/json_writer.h"
 #include "common/net/address.h"
+#include "proxy/agent/declarations/fields.h"
 
 namespace gatehouse::agent {
 
@@ -31,6 +33,23 @@ std::string service_key(const std::string& prefix, const std::string& domain,
 std::string record_key(const std::string& prefix, const std::string& domain,
                        const Declaration& service) {
   return service_key(prefix, domain, service.name) + service.instance;
+}
+
+std::string directory_of(const std::string& key) { return key.substr(0, key.rfind('/') + 1); }
+
+InstanceKeys instance_keys(const std::string& plain_key, const Declaration& service,
+                           const std::string& address) {
+  constexpr size_t kLabelBytes = 63;
+  const std::string directory = directory_of(plain_key);
+  const auto key_for = [&directory](std::string name) {
+    std::ranges::replace(name, '.', '-');
+    return directory + host_label(name);
+  };
+  // If the label is too long, the name is cut rather than the address.
+  const std::string suffix = '-' + address.substr(0, kLabelBytes - 2);
+  return {directory, plain_key,
+          key_for(service.instance.substr(0, kLabelBytes - suffix.size()) + suffix),
+          service.owner.empty() ? plain_key : key_for(service.owner)};
 }
 
 std::string record_value(const Declaration& service, const std::string& address) {

@@ -19,4 +19,17 @@ std::string record_key(const std::string& prefix, const std::string& domain,
                        const Declaration& service);
 std::string record_value(const Declaration& service, const std::string& address);
 
+// The keys that an instance can have, depending on which other hosts have its name.
+struct InstanceKeys {
+  std::string directory;     // of its service
+  std::string plain;         // ".../web1"
+  std::string with_address;  // ".../web1-10-0-0-2"
+  std::string full;          // ".../web1-ams-example-com"; the plain key if it has no owner
+};
+InstanceKeys instance_keys(const std::string& plain_key, const Declaration& service,
+                           const std::string& address);
+
+// Up to the last slash, inclusive.
+std::string directory_of(const std::string& key);
+
 }  // namespace gatehouse::agent

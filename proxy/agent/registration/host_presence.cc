@@ -21,7 +21,7 @@ std::string HostPresence::set(etcd::HostRecord host) {
 void HostPresence::add_write(etcdserverpb::TxnRequest& txn, const std::string& alive_key,
                              int64_t lease) const {
   const std::string id = etcd::host_id_of(alive_key);
-  client::then_put(txn, keys_.known() + id, record_, lease).set_prev_kv(lease == 0);
+  client::then_put(txn, keys_.known() + id, record_, lease);
   client::then_delete(txn, keys_.lost() + id).set_prev_kv(true);
 }
 
@@ -32,13 +32,6 @@ void HostPresence::add_delete(etcdserverpb::TxnRequest& txn, const std::string& 
 void HostPresence::on_written() {
   refusals_ = 0;
   problem_.clear();
-}
-
-void HostPresence::on_replaced(const std::string& key, const std::string& value) const {
-  if (!on_former_instance || !key.starts_with(keys_.hosts())) return;
-  const auto host = etcd::parse_host_record(key, value);
-  if (!host) return;
-  for (const auto& [path, instance] : host->instances) on_former_instance(path, instance.address);
 }
 
 void HostPresence::suspend(const Status& why, uint64_t now_ms) {

@@ -12,7 +12,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <utility>
 
@@ -37,15 +36,11 @@ class HostPresence {
   size_t bytes() const { return record_.size(); }
 
   bool is_alive_key(const std::string& key) const { return key.starts_with(keys_.alive()); }
-  // `lease` is 0 unless the process is stopping. The response has the records that it replaces.
+  // `lease` is 0 unless the process is stopping. The response has a replaced "lost" record.
   void add_write(etcdserverpb::TxnRequest& txn, const std::string& alive_key, int64_t lease) const;
   void add_delete(etcdserverpb::TxnRequest& txn, const std::string& alive_key) const;
 
   void on_written();
-  // Is given each instance of a replaced record. May be null.
-  std::function<void(const std::string& path, const std::string& address)> on_former_instance;
-  // Takes any pair that one of the host's writes has replaced, or that its former process has left.
-  void on_replaced(const std::string& key, const std::string& value) const;
   void suspend(const Status& why, uint64_t now_ms);
   // Ends a suspension that has lasted long enough; each is twice as long as the previous one.
   void retry(uint64_t now_ms) { suspended_ = suspended_ && now_ms < retry_at_ms_; }

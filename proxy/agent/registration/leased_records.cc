@@ -37,12 +37,13 @@ bool shrink_batches(Records& records, const Write& write, const Status& status) 
 
 LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
                              const Options& options, metrics::Gauge written, log::Logger logger,
-                             HostPresence* presence)
+                             HostPresence* presence, Hooks hooks)
     : executor_(executor),
       options_(options),
       count_(written),
       logger_(std::move(logger)),
       presence_(presence),
+      hooks_(std::move(hooks)),
       // Three attempts to renew a lease fit into what is left of it.
       caller_(executor, members, std::clamp<uint64_t>(ttl_ms() / 5, 1000, 5000)),
       must_probe_(options.optional),
@@ -51,23 +52,21 @@ LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
         step();
       }) {}
 
-void LeasedRecords::set(const std::string& key, std::string value, OnTaken on_taken) {
+void LeasedRecords::set(const std::string& key, std::string value, bool claimed) {
   if (records_.wanted.contains(key) && records_.wanted.at(key).value == value) return;
-  records_.wanted[key] = {.value = std::move(value), .claimed = on_taken != nullptr};
+  records_.wanted[key] = {.value = std::move(value), .claimed = claimed};
   records_.leftovers.erase(key);
   if (written(key)) records_.known.at(key).drained = false;
-  if (on_taken) on_taken_[key] = std::move(on_taken);
   step();
 }
 
-void LeasedRecords::erase(const std::string& key) {
-  on_taken_.erase(key);
+void LeasedRecords::erase(const std::string& key, bool even_without_lease) {
+  if (even_without_lease && written(key)) records_.known.at(key).drained = true;
   const bool adopted = written(key) && std::exchange(records_.known.at(key).adopted, false);
   if (records_.wanted.erase(key) > 0 || adopted) step();
 }
 
 void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
-  if (written(key)) records_.known.at(key).drained = true;
   if (!confirmed(key)) records_.leftovers[key] = std::move(value);
   erase(key);
   step();
@@ -83,7 +82,7 @@ std::string LeasedRecords::problem(const std::string& key) const {
 
 std::string LeasedRecords::value(const std::string& key) const {
   if (records_.wanted.contains(key)) return records_.wanted.at(key).value;
-  return written(key) ? records_.known.at(key).value.value_or("") : "";
+  return acknowledged(key);
 }
 
 void LeasedRecords::reconcile() {
@@ -97,11 +96,12 @@ void LeasedRecords::verify() {
 }
 
 bool LeasedRecords::verifying(const std::string& key) const {
-  return confirmed(key) && records_.wanted.contains(key) && (verifying_ || !current(key));
+  return confirmed(key) && records_.wanted.contains(key) &&
+         (verifying_ || acknowledged(key) != value(key));
 }
 
 void LeasedRecords::step() {
-  if (caller_.busy() || withdrawn_) return;
+  if (caller_.busy() || retired_) return;
   const uint64_t now = executor_.now_ms();
   if (now < retry_at_ms_) return timer_.arm(retry_at_ms_ - now);
   if (records_.lease != 0 && now >= renew_at_ms_) {
@@ -211,7 +211,7 @@ void LeasedRecords::on_rejected(const Write& write, const Status& why) {
     return step();
   }
   const std::string& key = write.records.front().first;
-  if (denied && observer_) executor_.post(lifetime_.guard([this, key] { observer_(key, false); }));
+  if (denied) report_write(key, /*accepted=*/false);
   const bool has_others = std::ranges::any_of(records_.wanted, [&](const auto& each) {
     return each.first != key && !records_.is_presence(each.first) && each.second.denial.empty();
   });
@@ -222,6 +222,11 @@ void LeasedRecords::on_rejected(const Write& write, const Status& why) {
   LOG_WARN_LIMITED(logger_, "failed to register this host's services; will try again",
                    {"error", problem(key)});
   check_presence_permission();
+}
+
+void LeasedRecords::report_write(const std::string& key, bool accepted) {
+  if (hooks_.on_written)
+    executor_.post(lifetime_.guard([=, this] { hooks_.on_written(key, accepted); }));
 }
 
 void LeasedRecords::retry_denied() {
@@ -247,8 +252,8 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
     if (!std::exchange(refusal_, {}).empty()) retry_denied();
     failure_.clear();
     denied_writes_ = 0;
-    if (observer_) executor_.post(lifetime_.guard([this, key = key] { observer_(key, true); }));
     if (options_.optional) continue;
+    report_write(key, /*accepted=*/true);
     LOG_INFO(logger_, "registered a service of this host", {"key", key}, {"value", value});
   }
   for (const auto& result : response.responses()) {
@@ -257,10 +262,8 @@ void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& 
         replaced.lease() != records_.lease) {
       previous_lease_ = replaced.lease();
     }
-    if (presence_ != nullptr) presence_->on_replaced(replaced.key(), replaced.value());
     // The host was listed as lost. If this call fails, the empty lease of that record expires.
     for (const mvccpb::KeyValue& lost : result.response_delete_range().prev_kvs()) {
-      presence_->on_replaced(lost.key(), lost.value());
       if (lost.lease() == 0) continue;
       caller_.call(client::kLeaseRevoke, client::revoke_request(lost.lease()),
                    [this](const Status&, const auto&) { step(); });
@@ -363,9 +366,9 @@ void LeasedRecords::on_held(const std::vector<mvccpb::KeyValue>& holders,
 }
 
 void LeasedRecords::offer(const std::string& key, const std::string& their_value, bool lingering) {
-  if (!on_taken_.contains(key)) return;
-  const OnTaken on_taken = on_taken_.at(key);  // it may erase the key
-  on_taken(their_value, lingering);
+  const auto wanted = records_.wanted.find(key);
+  if (wanted == records_.wanted.end() || !wanted->second.claimed) return;
+  hooks_.on_taken(key, their_value, lingering);
 }
 
 bool LeasedRecords::audit() {

@@ -54,33 +54,28 @@ class LeasedRecords {
     }
   };
 
+  struct Hooks {
+    // Is given the value that another lease holds at a claimed key, before it would be overwritten
+    // and in audits. It may erase() the key to leave it. `lingering`: the holder has stopped.
+    std::function<void(const std::string& key, const std::string& value, bool lingering)> on_taken;
+    // In a turn of its own, after the members have accepted or denied the write of a key.
+    std::function<void(const std::string& key, bool accepted)> on_written;
+    std::function<std::string(const std::string& key)> companion;  // see Records
+  };
+
   // `members` take calls that may be sent twice. `written` counts the keys there, except the
   // "alive" key of `presence`. All outlive it.
   LeasedRecords(env::Executor& executor, rpc::CallTarget& members, const Options& options,
-                metrics::Gauge written, log::Logger logger, HostPresence* presence = nullptr);
+                metrics::Gauge written, log::Logger logger, HostPresence* presence = nullptr,
+                Hooks hooks = {});
 
-  // Is given the value that another lease holds at the key, before it would be overwritten and in
-  // audits. It may erase() the key to leave it to its holder. `lingering`: the holder has stopped.
-  using OnTaken = std::function<void(const std::string& value, bool lingering)>;
-
-  // `observer` is called, in a turn of its own, after the members have accepted or denied the
-  // write of a key.
-  void observe(std::function<void(const std::string& key, bool accepted)> observer) {
-    observer_ = std::move(observer);
-  }
-  // See Records::companion.
-  void set_companion(std::function<std::string(const std::string& key)> companion) {
-    records_.companion = std::move(companion);
-  }
-
-  void set(const std::string& key, std::string value, OnTaken on_taken = nullptr);
-  void erase(const std::string& key);
-  // As erase(), and also where an earlier process has left the key behind with this very value,
-  // or where a key of this process was edited by hand and so has lost its lease.
+  void set(const std::string& key, std::string value, bool claimed = false);
+  // A key that was edited by hand has lost its lease, and is normally left alone.
+  void erase(const std::string& key, bool even_without_lease = false);
+  // Also deletes the key if an earlier process has left it behind with this very value.
   void erase_inherited(const std::string& key, std::string value);
   // Whether the cluster has the key, or may have it, from this process or from an earlier one.
   bool written(const std::string& key) const { return records_.known.contains(key); }
-  bool inherited(const std::string& key) const { return records_.leftovers.contains(key); }
   bool has_inherited() const { return !records_.leftovers.empty(); }
   // Whether the members have acknowledged the last write of the key.
   bool confirmed(const std::string& key) const {
@@ -88,10 +83,9 @@ class LeasedRecords {
   }
   // The wanted value, or else the one that the cluster is known to have, or else "".
   std::string value(const std::string& key) const;
-  // Whether the members have acknowledged the wanted value.
-  bool current(const std::string& key) const {
-    return confirmed(key) && records_.wanted.contains(key) &&
-           records_.known.at(key).value == records_.wanted.at(key).value;
+  // The value of the last write, if the members have acknowledged that, or else "".
+  std::string acknowledged(const std::string& key) const {
+    return written(key) ? records_.known.at(key).value.value_or("") : "";
   }
   // Why the cluster may not have a wanted key as it was set; empty if nothing is known against it.
   std::string problem(const std::string& key) const;
@@ -115,12 +109,10 @@ class LeasedRecords {
   // Once, and nothing after it. `done` comes from a later turn, when all is in order or a call has
   // taken kWithdrawMs: then the keys stay until their lease ends.
   void withdraw(UniqueFunction<void()> done);
-  // Makes no more calls and leaves the lease to expire. Only withdraw() may follow.
-  void abandon();
-
-  // The lease and its keys, as text for another process. Empty if there is no lease.
-  std::string save() const;
-  // Before any other call. Continues what save() described, without a write, which a full cluster
+  // Makes no more calls, and returns the lease and its keys for another process. Only withdraw()
+  // may follow.
+  std::string hand_over();
+  // Before any other call. Continues what hand_over() returned, without a write, which a full cluster
   // would refuse. Keys that are not set() within the TTL, or within `limit_s` if that is shorter,
   // are deleted. Ignores a lease with another TTL.
   void adopt(const std::string& saved, int64_t limit_s = INT64_MAX);
@@ -134,6 +126,7 @@ class LeasedRecords {
   void send(Write write);
   void on_put(const Write& write, const etcdserverpb::TxnResponse& response);
   void on_rejected(const Write& write, const Status& why);
+  void report_write(const std::string& key, bool accepted);
   void retry_denied();
   void on_deleted(const Write& write, const Status& status);
   void offer(const std::string& key, const std::string& their_value, bool lingering);
@@ -161,10 +154,9 @@ class LeasedRecords {
   const metrics::Gauge count_;
   const log::Logger logger_;
   HostPresence* const presence_;
+  const Hooks hooks_;
   client::SerialCaller caller_;
-  Records records_{.presence = presence_};
-  std::map<std::string, OnTaken> on_taken_;  // for the claimed keys
-  std::function<void(const std::string&, bool)> observer_;
+  Records records_{.presence = presence_, .companion = hooks_.companion};
   int64_t granted_ttl_s_ = 0;            // 0: unknown
   std::string refusal_;                  // why the members deny our calls; empty if they do not
   std::string failure_;                  // the last error, until a write or an audit succeeds
@@ -173,6 +165,7 @@ class LeasedRecords {
   int64_t previous_lease_ = 0;
   bool deletes_first_ = false;
   bool verifying_ = false;
+  bool retired_ = false;       // by hand_over() or withdraw()
   bool renewed_late_ = false;  // and the lease's keys have not been listed since
   uint64_t adopted_until_ms_ = UINT64_MAX;
   uint64_t renew_at_ms_ = 0;

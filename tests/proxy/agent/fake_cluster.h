@@ -95,6 +95,7 @@ class FakeCluster {
   bool read_only = false;
   int renewals = 0;
   int calls = 0;
+  size_t response_bytes = 0;  // of transactions
   int max_operations = 128;
   std::vector<std::string> deleted;  // keys, whyever they went
 
@@ -134,26 +135,36 @@ class FakeCluster {
   }
 
   Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
-    ++(request.success(0).has_request_range() ? reads : writes);
+    const bool only_reads = request.success().empty() || request.success(0).has_request_range();
+    ++(only_reads ? reads : writes);
     if (request.success_size() > max_operations) return etcd::errors::kTooManyOps.status();
-    if (read_only && !request.success(0).has_request_range()) {
+    if (read_only && !only_reads) {
       return Status(StatusCode::kPermissionDenied, "etcdserver: permission denied");
     }
     GATEHOUSE_RETURN_IF_ERROR(apply(request, response));
+    response_bytes += response.ByteSizeLong();
     return loses_answers ? unavailable("etcdserver: request timed out") : Status();
+  }
+
+  bool holds(const etcdserverpb::Compare& compare) const {
+    const auto found = records_.find(compare.key());
+    const Record record = found == records_.end() ? Record{} : found->second;
+    switch (compare.target()) {
+      case etcdserverpb::Compare::VALUE:
+        return record.value == compare.value();
+      case etcdserverpb::Compare::MOD:
+        return record.revision == compare.mod_revision();
+      case etcdserverpb::Compare::VERSION:  // greater than 0
+        return found != records_.end();
+      default:
+        return record.lease == compare.lease();
+    }
   }
 
   Status apply(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
     response.set_succeeded(true);
     for (const auto& compare : request.compare()) {
-      const auto found = records_.find(compare.key());
-      const Record record = found == records_.end() ? Record{} : found->second;
-      const bool holds = compare.target() == etcdserverpb::Compare::VALUE
-                             ? record.value == compare.value()
-                         : compare.target() == etcdserverpb::Compare::MOD
-                             ? record.revision == compare.mod_revision()
-                             : record.lease == compare.lease();
-      if (!holds) response.set_succeeded(false);
+      if (!holds(compare)) response.set_succeeded(false);
     }
     const auto& operations = response.succeeded() ? request.success() : request.failure();
     for (const auto& operation : operations) {

@@ -141,6 +141,18 @@ class KeepIfLost : public ::testing::Test {
     }
     return served_ms;
   }
+  // Another host at 10.0.0.2, with the same instance name.
+  std::unique_ptr<LocalServices> start_clone() {
+    auto clone = std::make_unique<LocalServices>(
+        sim_, cluster_.target, *dialer_, commands_,
+        LocalServices::Options{.prefix = "/skydns", .domain = "cluster.local"}, metrics_,
+        log::Logger());
+    clone->set_host_address("10.0.0.2");
+    Declaration same = web_;
+    same.checks.front().kind = CheckOptions::Kind::kNone;
+    clone->declare({same});
+    return clone;
+  }
   bool registered() { return cluster_.keys().contains(kKey); }
   void expire() {
     host_link_.cut = true;
@@ -195,7 +207,7 @@ TEST_F(KeepIfLost, AnInstanceOutlastsItsLeaseWithoutAGap) {
 }
 
 TEST_F(KeepIfLost, AMarkerThatIsReadJustInTimeLeavesTimeForTheProbe) {
-  network_.set_link("here", "10.0.0.1:80", {.delay_ms = 900});
+  network_.set_link("here", "10.0.0.1:80", {.delay_ms = 450});
   see_expiry_and_lose_members();
   EXPECT_EQ(pass(3500), 3500U);
   reader_link_.cut = false;
@@ -269,6 +281,25 @@ TEST_F(KeepIfLost, ADeadHostLeavesAndItsReusedAddressDoesNotBringItBack) {
   EXPECT_EQ(pass(kKeepMs), 0U);
 }
 
+TEST_F(KeepIfLost, AHungHostLeavesAlthoughItsKernelAccepts) {
+  std::vector<std::unique_ptr<env::ByteStream>> backlog;
+  set_port(80, false);
+  network_.listen("10.0.0.1:80", sim_, [&](auto stream) { backlog.push_back(std::move(stream)); });
+  host_.reset();
+  EXPECT_LE(pass(kKeepMs), kTtlMs + kept::PortProbes::kTimeoutMs + 1000);
+  EXPECT_EQ(std::ssize(backlog), kept::KeptInstances::kMaxFailures);
+}
+
+TEST_F(KeepIfLost, AServerThatGreetsAndKeepsTheConnectionResponds) {
+  std::vector<std::unique_ptr<env::ByteStream>> connections;
+  set_port(80, false);
+  network_.listen("10.0.0.1:80", sim_, [&](auto stream) {
+    connections.emplace_back(std::move(stream))->write("220 ready\r\n");
+  });
+  expire();
+  EXPECT_EQ(pass(60'000), 60'000U);
+}
+
 TEST_F(KeepIfLost, OneFailedProbeOnlyHidesIt) {
   expire();
   set_port(80, false);
@@ -313,12 +344,12 @@ TEST_F(KeepIfLost, ARenamedInstanceLeavesNothingUnderItsFormerName) {
   });
 }
 
-TEST_F(KeepIfLost, ARemovalDuringACrashHolds) {
-  expect_late_reader_to_drop([this] {
-    start_process();
-    host_->set_removed({web_});
-    host_->declare({}, {});
-  });
+TEST_F(KeepIfLost, AServiceThatWasRemovedDuringACrashStaysNoLongerThanItsTime) {
+  start_process();
+  host_->declare({}, {});
+  pass(kTtlMs + kKeepMs);
+  EXPECT_EQ(pass(10'000), 0U);
+  EXPECT_TRUE(cluster_.keys().empty());
 }
 
 TEST_F(KeepIfLost, TheSearchLeavesAnInstanceAtAnotherPort) {
@@ -345,7 +376,7 @@ TEST_F(KeepIfLost, ADrainHoldsAfterARestoreOfItsMarker) {
   pass(60'000);
   cluster_.grant(1, 3600);
   cluster_.put(marker, value, /*lease=*/1);
-  expect_late_reader_to_drop([this] { host_->reconcile(); });
+  expect_late_reader_to_drop([this] { host_->on_reconnected(); });
 }
 
 TEST_F(KeepIfLost, ADrainHoldsIfTheReaderIsCutOffRightAfterSeeingIt) {
@@ -357,15 +388,29 @@ TEST_F(KeepIfLost, ADrainHoldsIfTheReaderIsCutOffRightAfterSeeingIt) {
 
 TEST_F(KeepIfLost, ACloneDoesNotTakeTheNameOfAKeptInstance) {
   expire();
-  LocalServices clone(sim_, cluster_.target, *dialer_, commands_,
-                      {.prefix = "/skydns", .domain = "cluster.local"}, metrics_, log::Logger());
-  clone.set_host_address("10.0.0.2");
-  Declaration same = web_;
-  same.checks.front().kind = CheckOptions::Kind::kNone;
-  clone.declare({same});
+  const auto clone = start_clone();
   EXPECT_EQ(pass(60'000), 60'000U);
   EXPECT_FALSE(registered());
   EXPECT_TRUE(cluster_.keys().contains(std::string(kKey) + "-10-0-0-2"));
+}
+
+TEST_F(KeepIfLost, AReplacementTakesTheNameOfADeadHost) {
+  host_.reset();
+  network_.partition("here", "10.0.0.1:80");
+  const auto replacement = start_clone();
+  pass(kTtlMs + 25'000);
+  EXPECT_EQ(cluster_.keys().size(), 2U);
+  for (const auto& [key, value] : cluster_.keys()) {
+    EXPECT_NE(value.find("10.0.0.2"), value.npos) << key;
+  }
+  EXPECT_TRUE(registered());
+}
+
+TEST_F(KeepIfLost, ACloneTakesTheNameWhenTheDeclaredTimeHasPassed) {
+  expire();
+  const auto clone = start_clone();
+  pass(kKeepMs + kTtlMs);
+  EXPECT_TRUE(registered());
 }
 
 TEST_F(KeepIfLost, AnOrderlyStopHolds) {
@@ -392,6 +437,43 @@ TEST_F(KeepIfLost, ARestartedReaderFindsItButDoesNotExtendItsTime) {
   start_reader();
   EXPECT_EQ(pass(10'000), 10'000U);
   EXPECT_LE(pass(kKeepMs), kKeepMs / 2 - 10'000);
+}
+
+TEST_F(KeepIfLost, TheFirstAnswerOfAnOldReaderHasIt) {
+  uses_name_ = false;
+  start_reader();
+  pass(2 * kKeepMs);
+  host_link_.cut = true;
+  pass(2 * kTtlMs);
+  ASSERT_FALSE(served());
+  ASSERT_TRUE(reader_->use({kService}, /*may_wait=*/true));
+  std::optional<bool> answer;
+  reader_->wait([&] { answer = reader_->merge(mirror_).find(kKey) != nullptr; });
+  sim_.advance(kStepMs);
+  EXPECT_EQ(answer, true);
+  EXPECT_FALSE(reader_->use({kService}, /*may_wait=*/true));
+}
+
+TEST_F(KeepIfLost, AThousandKeptInstancesCostLittleAndADrainStillAppliesInTime) {
+  constexpr size_t kInstances = 1000;
+  const std::string value = cluster_.keys().at(kKey);
+  cluster_.grant(1, 3600);
+  for (size_t i = 1; i < kInstances; ++i) {
+    cluster_.put("/skydns-status/local/cluster/web/" + std::to_string(i) + "#keep", value, 1);
+  }
+  expire();
+  start_reader();
+  pass(5000);
+  ASSERT_EQ(reader_->merge(mirror_).size(), kInstances);
+  cluster_.response_bytes = 0;
+  const int reads = cluster_.reads;
+  sim_.advance(20'000);
+  EXPECT_LT(cluster_.response_bytes, 1000U);
+  EXPECT_LE(cluster_.reads - reads, 5 * 16);
+
+  cluster_.remove("/skydns-status/local/cluster/web/a#keep");
+  EXPECT_LT(pass(6000), uint64_t{web_.ttl_s} * 1000);
+  EXPECT_EQ(reader_->merge(mirror_).size(), kInstances - 1);
 }
 
 TEST_F(KeepIfLost, AnUnusedNameCostsNothing) {
@@ -463,6 +545,7 @@ TEST(PortProbes, AStallOfThisProcessFailsNoProbe) {
   sim.run_until_idle();
   ASSERT_EQ(result, std::nullopt);
   dialer.finish(net::make_memory_pair(sim, sim).first);
+  sim.advance(1);
   EXPECT_EQ(result, true);
 }
 

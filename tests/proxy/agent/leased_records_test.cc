@@ -23,7 +23,7 @@ class LeasedRecordsTest : public ::testing::Test {
  protected:
   void start(int64_t linger_s = 10) {
     records_.emplace(sim_, cluster_.target, LeasedRecords::Options{.linger_s = linger_s},
-                     registry_.gauge("written", ""), log_.logger());
+                     registry_.gauge("written", ""), log_.logger(), nullptr, hooks_);
   }
   void set(const std::string& key, const std::string& value) {
     records_->set(key, value);
@@ -42,6 +42,7 @@ class LeasedRecordsTest : public ::testing::Test {
   testing::FakeCluster cluster_{sim_};
   metrics::Registry registry_;
   log::Capture log_;
+  LeasedRecords::Hooks hooks_;
   std::optional<LeasedRecords> records_;
 };
 
@@ -103,7 +104,7 @@ TEST_F(LeasedRecordsTest, AnEmptyLeaseOfStatusRecordsIsNotRenewed) {
 TEST_F(LeasedRecordsTest, AreAdoptedWithTheirLease) {
   start();
   for (const char* key : {"erased", "kept", "undeclared"}) set(key, "1");
-  const std::string saved = records_->save();
+  const std::string saved = records_->hand_over();
   start();
   records_->adopt(saved);
   records_->erase("erased");
@@ -297,13 +298,15 @@ class ManyRecords : public LeasedRecordsTest {
   static constexpr size_t kCount = 200;
 
   // Gives up the even keys if another host has them.
+  ManyRecords() {
+    hooks_.on_taken = [this](const std::string& key, const std::string&, bool) {
+      if (std::stoi(key) % 2 == 0) records_->erase(key);
+    };
+  }
+
   void claim_all(const std::string& value) {
     cluster_.calls = 0;
-    for (size_t i = 0; i < kCount; ++i) {
-      records_->set(std::to_string(i), value, [this, i](const std::string&, bool) {
-        if (i % 2 == 0) records_->erase(std::to_string(i));
-      });
-    }
+    for (size_t i = 0; i < kCount; ++i) records_->set(std::to_string(i), value, /*claimed=*/true);
     sim_.advance(10);
   }
   void drain_all() {

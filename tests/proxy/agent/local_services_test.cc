@@ -260,6 +260,22 @@ TEST_F(LocalServicesTest, OfHostsWithTheSameShortNameAreBothServed) {
   EXPECT_THAT(cluster_.deleted, ::testing::ElementsAre(std::string(kDbKey) + "-ams"));
 }
 
+TEST_F(LocalServicesTest, TakeTheirNameWithoutAGapOnceItsHolderHasGone) {
+  const std::string displaced = std::string(kDbKey) + "-10-0-0-1";
+  cluster_.grant(1, 100);
+  cluster_.put(kDbKey, R"({"host":"10.0.0.2"})", /*lease=*/1);
+  listen(1);
+  declare({service("db", 1)});
+  sim_.advance(99'000);
+  EXPECT_THAT(cluster_.keys()[kDbKey], HasSubstr("10.0.0.2"));
+  EXPECT_THAT(page(), HasSubstr(displaced));
+  for (int ms = 0; has(displaced); ms += 1) {
+    ASSERT_LT(ms, 17'000);
+    sim_.advance(1);
+  }
+  EXPECT_THAT(cluster_.keys()[kDbKey], HasSubstr("10.0.0.1"));
+}
+
 TEST_F(LocalServicesTest, ThatWereOverwrittenAreReportedAndCanBeDrained) {
   listen(1);
   declare({service("db", 1)});
@@ -292,10 +308,10 @@ TEST_F(LocalServicesTest, PublishAFailureOnceForEachCause) {
   listen(1);  // closes without a response
   sim_.advance(600'000);
   EXPECT_THAT(cluster_.keys().at(kDbStatusKey), ::testing::Not(HasSubstr("connection refused")));
-  EXPECT_EQ(cluster_.writes, 3) << "two causes, and the record that a crash may have left";
+  EXPECT_EQ(cluster_.writes, 2) << "two causes";
 
   cluster_.revoke(cluster_.lease_of(kDbStatusKey));  // as by a restore
-  services_->reconcile();
+  services_->on_reconnected();
   sim_.advance(6000);
   EXPECT_TRUE(has(kDbStatusKey));
   declare({});
@@ -306,7 +322,7 @@ TEST_F(LocalServicesTest, BackOffWhileTheirStatusIsReadOnly) {
   cluster_.read_only = true;
   declare({service("db", 1)});
   sim_.advance(900'000);
-  EXPECT_EQ(cluster_.writes, 7) << "six attempts, and the record that a crash may have left";
+  EXPECT_EQ(cluster_.writes, 6);
   EXPECT_EQ(log_.count("cannot publish"), 1U);
   cluster_.read_only = false;
   sim_.advance(60'000);

@@ -64,7 +64,8 @@ struct ProxyHost::Process {
   }
 
   void declare() {
-    agent::Declared declared{.services = {service_of(machine, machine.service_port_)}};
+    agent::Declared declared = machine.declared_.value_or(
+        agent::Declared{.services = {service_of(machine, machine.service_port_)}});
     if (responder != nullptr) {
       declared.templates.push_back(
           {.destination = machine.name(),
@@ -161,6 +162,11 @@ bool ProxyHost::has_watched_mirror(const std::string& prefix) const {
   return std::any_of(mirrors->begin(), mirrors->end(), [&](const auto& each) {
     return each->watchers() > 0 && each->extent().has(extent);
   });
+}
+
+void ProxyHost::declare(agent::Declared declared) {
+  declared_ = std::move(declared);
+  if (running()) process_->declare();
 }
 
 void ProxyHost::change_service() {

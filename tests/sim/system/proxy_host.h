@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -52,6 +53,8 @@ class ProxyHost {
   // Whether a mirror that contains the prefix has watchers. The proxy must be running.
   bool has_watched_mirror(const std::string& prefix) const;
 
+  // Replaces the default service, now and in later processes.
+  void declare(agent::Declared declared);
   // Declares the service with another port.
   void change_service();
   // The record that the cluster should have.
@@ -72,6 +75,7 @@ class ProxyHost {
   const Flags flags_;
   const log::Logger logger_;
   uint16_t service_port_ = 8000;
+  std::optional<agent::Declared> declared_;
   std::vector<std::string> rendered_files_;
   std::vector<std::string> dns_answers_;
   // A stopped process keeps itself and its former disk until its threads have ended.

@@ -10,6 +10,7 @@
 #include "tests/sim/system/backup_incidents.h"
 #include "tests/sim/system/deployment.h"
 #include "tests/sim/system/history_incidents.h"
+#include "tests/sim/system/host_incidents.h"
 #include "tests/sim/system/known_faults.h"
 #include "tests/sim/system/maintenance.h"
 #include "tests/sim/system/mistakes.h"
@@ -429,6 +430,10 @@ sim::Life run_watch_streams(World& world) {
 sim::Life run_scenario(const sim::LifeOptions& options) {
   World world(options.seed, options.print);
   Kernel& kernel = world.kernel;
+  const bool any = !options.watches && !options.histories && !options.autopilot;
+  if (options.hosts || (any && options.seed % 25 == 4)) {
+    return run_alone(world, AddressIncident{"troubled hosts", troubled_hosts, {.members = 3}});
+  }
   if (options.watches || (!options.histories && !options.autopilot && options.seed % 20 == 9)) {
     return run_watch_streams(world);
   }

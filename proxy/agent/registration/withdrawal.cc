@@ -1,12 +1,9 @@
-// The ways in which a process gives up its lease: the handover to a successor, and the withdrawal.
-#include <algorithm>
-#include <iomanip>
-#include <sstream>
+// The last calls of a process that stops.
 #include <utility>
 
 #include "etcd/client/requests.h"
 #include "etcd/errors.h"
-#include "proxy/agent/registration/leased_records.h"
+#include "proxy/agent/registration/local_services.h"
 
 namespace gatehouse::agent {
 namespace {
@@ -23,50 +20,24 @@ bool split_first(std::vector<etcdserverpb::TxnRequest>& writes) {
 
 }  // namespace
 
-void LeasedRecords::abandon() {
-  if (withdrawn_) return;
-  caller_.cancel();
-  timer_.cancel();
-  records_.wanted.clear();
-  records_.leftovers.clear();
-  for (auto& [key, known] : records_.known) known.adopted = true;  // by the successor
-  adopted_until_ms_ = UINT64_MAX;
-  records_.lease = 0;
-  renewed_late_ = false;
-}
-
-// The lease and its TTL, then each key and value, quoted. Other releases read this.
-std::string LeasedRecords::save() const {
-  constexpr std::streamoff kMaxSavedBytes = 1 << 20;  // the handover message is bounded
-  if (records_.lease == 0) return "";
-  std::ostringstream saved;
-  saved << records_.lease << ' ' << options_.ttl_s;
-  for (const auto& [key, known] : records_.known) {
-    // No record is empty, so the successor rewrites one whose value is left out.
-    const bool omit = known.overwritten || saved.tellp() > kMaxSavedBytes;
-    saved << ' ' << std::quoted(key) << ' ' << std::quoted(omit ? "" : known.value.value_or(""));
-  }
-  return saved.str();
-}
-
-void LeasedRecords::adopt(const std::string& saved, int64_t limit_s) {
-  std::istringstream words(saved);
-  int64_t lease = 0;
-  int64_t ttl_s = 0;
-  if (!(words >> lease >> ttl_s) || ttl_s != options_.ttl_s) return;
-  records_.lease = lease;
-  for (std::string key, value; words >> std::quoted(key) >> std::quoted(value);) {
-    records_.known[key] = {.value = value.empty() ? std::nullopt : std::optional(value),
-                           .adopted = true};
-  }
-  adopted_until_ms_ = executor_.now_ms() + static_cast<uint64_t>(std::min(ttl_s, limit_s)) * 1000;
-  count();
-  step();
+void LocalServices::withdraw(UniqueFunction<void()> done) {
+  for (auto& [key, instance] : instances_) reconcile(instance, {.state = Facts::State::kStopping});
+  retired_ = true;
+  lost_hosts_.reset();
+  auto pending = std::make_shared<std::pair<size_t, UniqueFunction<void()>>>(2 + markers_.size(),
+                                                                             std::move(done));
+  const auto finish = [pending] {
+    if (--pending->first == 0) pending->second();
+  };
+  for (auto& [keep_s, lease] : markers_) lease.withdraw(finish);
+  records_.withdraw(finish);
+  statuses_.withdraw(finish);
 }
 
 void LeasedRecords::withdraw(UniqueFunction<void()> done) {
   if (withdrawn_) return;
   withdrawn_ = std::move(done);
+  retired_ = true;
   caller_.cancel();
   if (!options_.optional) records_.leftovers.clear();  // they expire soon, unlike markers
   if (records_.lease == 0 && records_.leftovers.empty()) return timer_.arm(0);
