@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import signal
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -40,6 +41,25 @@ class Host(Image):
     def shell(self, script: str) -> list[str]:
         return self.ssh(script)
 
+    def control_groups(self) -> list[pathlib.Path]:
+        return [parent / f"{self.work.name}-{self.name}" for parent in own_control_groups()]
+
+    @contextlib.contextmanager
+    def hanging(self) -> Iterator[None]:
+        """Stops all of its processes. Its sockets still accept connections."""
+        processes = [int(pid) for listing in self.control_groups()[0].rglob("cgroup.procs") for pid in listing.read_text().split()]
+
+        def send(number: signal.Signals) -> None:
+            for pid in processes:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, number)
+
+        send(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            send(signal.SIGCONT)
+
     @contextlib.contextmanager
     def running(self, host_name: str) -> Iterator[None]:
         self.ssh_host, self.port = self.address, 22
@@ -47,7 +67,7 @@ class Host(Image):
             f"[Match]\nName=host0\n[Network]\nAddress={self.address}/24\nLinkLocalAddressing=no\n")
         (self.root / "etc/hostname").write_text(host_name)
         (self.root / "etc/hosts").write_text(f"127.0.0.1 localhost {host_name}\n")
-        groups = [parent / f"{self.work.name}-{self.name}" for parent in own_control_groups()]
+        groups = self.control_groups()
         run("mkdir", *groups)
         # With a PID namespace around systemd-nspawn, killing one process ends the whole host.
         machine = cluster.Daemon(self.name, ["unshare", "--pid", "--mount-proc", "--kill-child", "sh", "-c", f"""

@@ -29,6 +29,7 @@ PAGE = "hosts.md"
 WARM_UP = "12s"
 OUTAGE_S = 60
 DEAD_HOST_S = 20
+HUNG_HOST_S = 25
 LEASE_S = 15 + 5  # --services-ttl, and time for a lease to expire
 
 
@@ -189,8 +190,16 @@ class Site:
     def resolved(self) -> set[str]:
         return set(self.edge.run("busybox nslookup -type=a web.cluster.local 127.0.0.1:1053 | sed -n 's/^Address: //p'").split())
 
+    def hang(self) -> None:
+        """Let a host hang, after the last request"""
+        host = self.clones[0]
+        assert host.address in self.resolved()
+        with host.hanging():
+            wait_for(lambda: host.address not in self.resolved(), "the hung host to leave DNS", HUNG_HOST_S)
+        wait_for(lambda: host.address in self.resolved(), "the host to return")
+
     def power_cut(self) -> None:
-        """Cut the power of a host, after the last request"""
+        """Cut the power of a host"""
         host = self.clones[-1]
         assert host.address in self.resolved()
         host.cut_power()
@@ -230,8 +239,9 @@ runuser -u gatehouse -- gatehousectl backup restore $ETCD_BACKUP_TO --data-dir d
                          self.cut_off, self.scale_in, self.check_alerts, self.restore):
                 print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
                 step()
-        print(f"{time.strftime('%X')} {self.power_cut.__doc__}", flush=True)
-        self.power_cut()
+        for step in (self.hang, self.power_cut):
+            print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
+            step()
         print(f"\n{'':10}{'requests':>10}{'failed':>8}")
         for client in self.clients:
             print(f"{client.name:10}{client.sent:10}{client.failed:8}")

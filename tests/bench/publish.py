@@ -25,7 +25,8 @@ SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three memb
 CACHING, DNS = "Caching without configuration", "DNS under dnsperf"
 DISTANCE = "Distant members"
 # The sections whose tables are published unchanged, by the name in the marker.
-COPIED = {"kubernetes": KUBERNETES, "fleet": "Fleet", "large_fleet": "Large fleet", "dns": DNS, "backup": "Recovery point"}
+COPIED = {"kubernetes": KUBERNETES, "fleet": "Fleet", "large_fleet": "Large fleet", "lost_host": "Lost host", "dns": DNS,
+          "backup": "Recovery point"}
 TOOL_PUTS = "Put to the leader, 1,000 clients"
 SET_UPS, CACHING_PROXIES = ("plain", "production"), ("gatehouse", "forwarding", "etcd")
 

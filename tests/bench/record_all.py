@@ -28,6 +28,7 @@ PARTS = {
     "fleet": ("fleet.py", "--at-rest bundle:10 consul:10"),
     "dns": ("dns_rate.py --rounds 3", ""),
     "large-fleet": ("large_fleet.py", "--hosts 10"),
+    "lost-host": ("lost_host.py", ""),
     "backup": ("recovery_point.py", ""),
     "tls": ("tls.py --rounds 3 --seconds 1", ""),
 }

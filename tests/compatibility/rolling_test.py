@@ -117,14 +117,15 @@ def roll(servers: Deployment, agent: UpgradedProxy, to: support.Programs) -> Non
 
 
 def check_service_handover(servers: Deployment, releases: tuple[support.Programs, ...]) -> None:
-    """A service's record is never deleted. Runs after the load, whose check allows no other writer."""
+    """A service's record and its marker are never deleted. Runs after the load, whose check allows no other writer."""
     def records() -> list[tuple[str, str, int]]:
-        pairs = json.loads(servers.ctl("get", "/skydns/", "--prefix", "-w", "json")).get("kvs", [])
+        pairs = json.loads(servers.ctl("get", "/skydns-status/", "/skydns0", "-w", "json")).get("kvs", [])
         return [(pair["key"], pair["value"], pair["create_revision"]) for pair in pairs]
     config = servers.directory / "services.yaml"
-    config.write_text(json.dumps({"services": [{"name": "web", "instance": "one", "port": 80, "check": "none"}]}))
+    config.write_text(json.dumps({"services": [{"name": "web", "instance": "one", "port": 80, "check": "none", "keep-if-lost": "1m"}]}))
     with UpgradedProxy(servers, "host", f"--config-file={config}", f"--services-ttl={SERVICE_TTL_S}s") as proxy:
-        registered = cluster.wait_for(records, "the service to be registered")
+        cluster.wait_for(lambda: len(records()) == 2, "the service to be registered")
+        registered = records()
         for programs in releases:
             proxy.upgrade(programs.proxy)
             time.sleep(SERVICE_TTL_S + 2)  # lets a lease that is no longer renewed expire
@@ -143,8 +144,10 @@ def check_mixed_group(servers: Deployment, previous: support.Programs, current: 
         for host, reader in (hosts, reversed(hosts)):
             expect(reader, "healthy", "healthy")
             for tool in (previous.ctl, current.ctl):
-                run(tool, "service", "drain", "app", f"--proxy={host.endpoint}")
+                run(tool, "service", "drain", "app", "--min-healthy=1", f"--proxy={host.endpoint}")
                 expect(reader, "drained", "healthy")
+                code, _, error = cluster.command(tool, "service", "drain", "app", "--min-healthy=1", f"--proxy={reader.endpoint}")
+                assert code == 1 and "would have 0 healthy instances" in error, error
                 run(tool, "service", "resume", "app", "--wait", f"--proxy={host.endpoint}")
                 expect(reader, "healthy", "healthy")
             host.kill()

@@ -1,10 +1,12 @@
 #!/usr/bin/env tests/python
 """Discovery while hosts, members or records are in trouble.    host_trouble_test.py [--proxy PROGRAM] [TEST]"""
 
+import concurrent.futures
 import contextlib
 import http.server
 import json
 import socket
+import sys
 import threading
 import time
 
@@ -35,10 +37,16 @@ class TroubleCase(HostCase):
 
 
 class KeepIfLost(TroubleCase):
+    def application(self):
+        port = cluster.free_port()
+        server = self.daemon(sys.executable, "-m", "http.server", "-b", "127.0.0.1", str(port))
+        wait_for(lambda: support.curl(f"http://127.0.0.1:{port}/")[0] == 0, "the application")
+        return server, port
+
     def test_in_dns_and_templates(self):
-        application = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        application, port = self.application()
         link = self.enterContext(Relay(self.member))
-        services = [{"name": name, "instance": "a", "port": application.getsockname()[1], "check": "none", **more}
+        services = [{"name": name, "instance": "a", "port": port, "check": "none", **more}
                     for name, more in (("web", {"keep-if-lost": "10m"}), ("api", {"keep-if-lost": "5m"}), ("db", {}))]
         self.proxy([link.endpoint], self.config(services=services), "--services-ttl=3s")
         source, rendered = self.scratch() / "source", self.scratch() / "rendered"
@@ -69,42 +77,39 @@ class KeepIfLost(TroubleCase):
         self.admin(f"service forget {HOST} --service api")
         wait_for(lambda: self.addresses("api") == 0, "the forgotten instance to leave")
         self.assertEqual(self.addresses(), 1)
-        application.close()
+        application.kill()
         wait_for(lambda: self.addresses() == 0 and rendered.read_text() == "[]", "the closed port to be noticed")
 
-    def test_a_service_that_was_removed_during_a_crash_is_not_kept(self):
-        flags = (f"--data-dir={self.scratch()}", "--services-address=127.0.0.1")
-        before = self.host([{"name": "web", "port": 80, "check": "none", "keep-if-lost": "1h"}], *flags)
+    def test_a_hung_host_leaves_and_its_replacement_takes_the_name(self):
+        application, port = self.application()
+        services = [{"name": "web", "instance": "a", "port": port, "check": "none", "keep-if-lost": "1h"}]
+        self.reader()
+        old = self.host(services, "--services-address=127.0.0.1")
         wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+        new = self.host(services, "--services-address=127.0.0.2")
+        wait_for(lambda: self.addresses() == 2, "both hosts")
+        self.assertIn("web, a-127-0-0-2, ", self.service(new, "list")[1])
+        for words in (("drain", "web", "--instance=a-127-0-0-2"), ("resume", "web", "--instance=a", "--wait")):
+            self.assertEqual(self.service(new, *words)[0], 0)
+
+        for process in (application, old):
+            process.pause()
+            self.addCleanup(process.resume)
+        name = dns_message.question("a.web.cluster.local")
+        wait_for(lambda: socket.inet_aton("127.0.0.2") in dns_message.ask(self.dns_port, name) and self.addresses() == 1, "the name")
+        self.assertIn("web, a, 127.0.0.2:", self.service(new, "list")[1])
+
+    def test_a_service_that_was_removed_during_a_crash_is_kept_only_while_it_responds(self):
+        application, port = self.application()
+        flags = (f"--data-dir={self.scratch()}", "--services-address=127.0.0.1")
+        reader = self.reader()
+        before = self.host([{"name": "web", "port": port, "check": "none", "keep-if-lost": "1h"}], *flags)
+        wait_for(lambda: self.addresses() == 1 and "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
         before.kill()
         self.host(unchecked("db", instance="a"), *flags)
-        wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
-
-    def test_the_only_service_was_removed_during_a_crash(self):
-        directory = self.scratch()
-        (directory / "web.yaml").write_text("services: [{name: web, port: 80, check: none, keep-if-lost: 1h}]")
-        host = self.proxy([self.member], f"--services-dir={directory}", f"--data-dir={self.scratch()}")
-        wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
-        host.kill()
-        (directory / "web.yaml").unlink()
-        host.start()
-        wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
-
-    def test_the_only_service_was_removed_from_the_configuration_file(self):
-        self.reader("--services-ttl=3s")  # it moves the record of a lost host
-        for lost in (False, True):
-            with self.subTest(lost=lost):
-                config = self.scratch() / "proxy.yaml"
-                config.write_text(f"services: [{{name: web, port: 80, check: none, keep-if-lost: 1h}}]\nservices-ttl: {3 if lost else 60}s")
-                host = self.proxy([self.member], f"--config-file={config}")
-                wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
-                host.kill()
-                if lost:
-                    wait_for(lambda: self.admin("get --prefix /skydns-hosts/lost/"), "the loss to be recorded")
-                config.write_text("services: []")
-                host.start()
-                wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
-                host.stop()
+        wait_for(lambda: self.total(reader, "kept_instances") == 1, "the expiry")
+        application.kill()
+        wait_for(lambda: self.addresses() == 0, "the service to leave")
 
 
 class OneHost(TroubleCase):
@@ -137,6 +142,40 @@ class OneHost(TroubleCase):
             self.assertEqual(code, 1)
             self.assertIn("web.cluster.local would have 0 healthy instances", err)
         self.assertIn("127.0.0.2", self.admin("get --prefix /skydns/local/"))
+
+    def test_simultaneous_guarded_drains_never_delete_the_last_record(self):
+        hosts = self.clones(unchecked("web", instance="a"), 3)
+        for _ in range(5):
+            for host in hosts:
+                self.assertEqual(self.service(host, "resume", "web", "--wait")[0], 0)
+            first = json.loads(self.admin("get / -w json"))["header"]["revision"]
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                codes = pool.map(lambda host: self.service(host, "drain", "web", "--min-healthy=1")[0], hosts)
+            self.assertEqual(sorted(codes), [0, 0, 1])
+            for revision in range(first, json.loads(self.admin("get / -w json"))["header"]["revision"] + 1):
+                self.assertIn("/web/", self.admin(f"get --prefix /skydns/ --keys-only --rev={revision}"))
+
+    def test_the_guard_works_beyond_the_size_of_a_transaction(self):
+        with contextlib.closing(etcd_grpc.Client(self.member)) as client:
+            for number in range(200):
+                client.put(f"/skydns/local/cluster/web/{number}", json.dumps({"host": f"10.1.2.{number}"}))
+        host = self.host(unchecked("web", instance="a"))
+        self.assertEqual(self.service(host, "resume", "web", "--wait")[0], 0)
+        self.assertIn("would have 200 healthy instances", self.service(host, "drain", "web", "--min-healthy=201")[2])
+        self.assertEqual(self.service(host, "drain", "web", "--min-healthy=200")[0], 0)
+        self.assertEqual(self.admin("get /skydns/local/cluster/web/a"), "")
+
+    def test_an_emptied_file_is_reported(self):
+        directory = self.scratch()
+        (directory / "web.yaml").write_text(json.dumps({"services": unchecked("web", instance="a")}))
+        host = self.proxy([self.member], f"--services-dir={directory}")
+        self.expect(web="healthy")
+        (directory / "web.yaml").write_text("")
+        self.expect()
+        for text in (self.service(host, "list")[2], host.log()):
+            self.assertIn("web.yaml is empty", text)
+        (directory / "web.yaml").write_text("services: []")
+        wait_for(lambda: self.service(host, "list")[2] == "", "the warning to end")
 
     def test_the_guard_leaves_no_drain_that_the_members_have_not_confirmed(self):
         link = self.enterContext(Relay(self.member))
