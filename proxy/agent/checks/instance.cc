@@ -71,12 +71,12 @@ Instance::~Instance() {
   context_.metrics.drained.remove({service_.name, service_.instance});
 }
 
-void Instance::set_drained(bool drained) {
-  if (std::exchange(drained_, drained) && !drained) {
+void Instance::set_drain(std::optional<std::string> reason) {
+  if (std::exchange(drain_, std::move(reason)) && !drained()) {
     for (Monitor& monitor : monitors_) monitor.recheck();
     update_state();
   }
-  context_.metrics.drained.with({service_.name, service_.instance}).set(drained ? 1 : 0);
+  context_.metrics.drained.with({service_.name, service_.instance}).set(drained() ? 1 : 0);
 }
 
 std::string Instance::reason() const {
@@ -98,6 +98,14 @@ etcd::ServiceInstance Instance::summary(bool verdicts) const {
     check.state = verdict->ok() ? "passing" : "failing";
     check.reason = verdict->message();
   }
+  return result;
+}
+
+etcd::ServiceInstance Instance::status() const {
+  etcd::ServiceInstance result = summary(/*verdicts=*/true);
+  result.state = drained() ? "drained" : "failing";
+  result.reason = drain_.value_or(reason());
+  if (drained() && result.reason.empty()) result.reason = "drained by an operator";
   return result;
 }
 
@@ -146,7 +154,7 @@ void Instance::update_state() {
 void Instance::describe(debug::Part& part) const {
   if (!part.item()) return;
   part.add("service", service_.name).add("instance", service_.instance).add("address", address_);
-  part.add("state", state_name(state_)).add("drained", drained_);
+  part.add("state", state_name(state_)).add("drained", drained());
   part.add("for_ms", context_.executor.now_ms() - changed_ms_);
   std::string latest;
   for (const Monitor& monitor : monitors_) append_failure(latest, monitor.latest());

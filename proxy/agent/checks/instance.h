@@ -9,6 +9,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "common/debug/part.h"
@@ -53,15 +54,17 @@ class Instance {
   std::string reason() const;
   // Its address, tags, metadata and checks. Without `verdicts`, the checks have only their names.
   etcd::ServiceInstance summary(bool verdicts) const;
+  // For the status record of an instance that is drained or failing.
+  etcd::ServiceInstance status() const;
   void save(Verdicts& verdicts) const;
 
   // Checks continue during a drain, but only those that begin after it can register the instance.
-  void set_drained(bool drained);
-  bool drained() const { return drained_; }
+  void set_drain(std::optional<std::string> reason);
+  bool drained() const { return drain_.has_value(); }
 
   // It has been failing for its `remove_after_ms`. A drain suspends that.
   bool expired() const {
-    return service_.remove_after_ms != 0 && state_ == Health::State::kUnhealthy && !drained_ &&
+    return service_.remove_after_ms != 0 && state_ == Health::State::kUnhealthy && !drained() &&
            context_.executor.now_ms() - changed_ms_ >= service_.remove_after_ms;
   }
 
@@ -78,7 +81,7 @@ class Instance {
   const std::string address_;  // host:port
   const OnChange on_change_;
   Health::State state_ = Health::State::kUnknown;
-  bool drained_ = false;
+  std::optional<std::string> drain_;  // its reason
   uint64_t changed_ms_;
   std::deque<Monitor> monitors_;  // as service_.checks
 };

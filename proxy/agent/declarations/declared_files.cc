@@ -84,6 +84,13 @@ class Union {
 
 }  // namespace
 
+std::optional<std::string> drain_of(const Drains& drains, const Declaration& service) {
+  auto drain = drains.find(service.id());
+  if (drain == drains.end()) drain = drains.find(kWholeHost);
+  if (drain == drains.end()) return std::nullopt;
+  return drain->second;
+}
+
 Declared read_declared(const Sources& sources) {
   std::vector<std::string> mistakes;
   if (!sources.directory.empty() && !file_state(sources.directory).exists()) {

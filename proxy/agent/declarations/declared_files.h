@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ struct Sources {
 using Drains = std::map<std::string, std::string>;
 // In place of an id: all services of the host, including those that are declared later.
 inline constexpr char kWholeHost[] = "@host";
+// The reason, if the service or its host is drained.
+std::optional<std::string> drain_of(const Drains& drains, const Declaration& service);
 
 // All that is declared on a host.
 struct Declared {

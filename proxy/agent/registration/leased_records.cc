@@ -225,8 +225,8 @@ void LeasedRecords::on_rejected(const Write& write, const Status& why) {
 }
 
 void LeasedRecords::report_write(const std::string& key, bool accepted) {
-  if (hooks_.on_written)
-    executor_.post(lifetime_.guard([=, this] { hooks_.on_written(key, accepted); }));
+  if (!hooks_.on_written) return;
+  executor_.post(lifetime_.guard([=, this] { hooks_.on_written(key, accepted); }));
 }
 
 void LeasedRecords::retry_denied() {

@@ -22,7 +22,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "common/base/unique_function.h"
@@ -112,7 +111,7 @@ class LeasedRecords {
   // Makes no more calls, and returns the lease and its keys for another process. Only withdraw()
   // may follow.
   std::string hand_over();
-  // Before any other call. Continues what hand_over() returned, without a write, which a full cluster
+  // Before any other call. Continues a lease from hand_over(), without a write, which a full cluster
   // would refuse. Keys that are not set() within the TTL, or within `limit_s` if that is shorter,
   // are deleted. Ignores a lease with another TTL.
   void adopt(const std::string& saved, int64_t limit_s = INT64_MAX);

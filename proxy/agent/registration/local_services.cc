@@ -59,8 +59,7 @@ void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
   }
   for (auto& [key, instance] : former) {
     reconcile(instance, {.state = State::kRemoved});
-    for (const Read& read : reads_for(instance, {.state = State::kRemoved}))
-      survey_.forget(read.key);
+    for (const Read& read : reads_for(instance, {.state = State::kRemoved})) survey_.forget(read);
   }
   update();
 }
@@ -88,7 +87,7 @@ void LocalServices::update() {
       instance.checks = std::make_unique<Instance>(context_, service, host, inherited_,
                                                    [this, own = &instance] { reconcile(*own); });
     }
-    instance.checks->set_drained(drain_of(service) != nullptr);
+    instance.checks->set_drain(drain_of(drained_, service));
   }
   if (!instances_.empty() && !host_address_.empty()) inherited_.clear();
   reconcile_all();
@@ -100,12 +99,6 @@ void LocalServices::set_leaving(const std::string& id, bool leaving) {
     if (id == kWholeHost || id == instance.service.id()) instance.leaving = leaving;
   }
   reconcile_all();
-}
-
-const std::string* LocalServices::drain_of(const Declaration& service) const {
-  auto drain = drained_.find(service.id());
-  if (drain == drained_.end()) drain = drained_.find(kWholeHost);
-  return drain == drained_.end() ? nullptr : &drain->second;
 }
 
 // ---- reconciling
@@ -178,7 +171,7 @@ void LocalServices::rename(LocalInstance& instance, const std::string& key) {
   instance.refused = false;
   host_timer_.arm(0);
   if (key == instance.keys.plain) return;
-  survey_.forget(instance.keys.plain);  // it may have been free when it was last read
+  survey_.forget({instance.keys.plain, /*markers=*/false});  // an earlier read may say it is free
   LOG_WARN(context_.logger,
            key == instance.keys.full
                ? "another host has the same short name; registering under the full name"
@@ -194,7 +187,7 @@ void LocalServices::carry_out(LocalInstance& instance, const Step& step) {
     case Step::Kind::kSetMarker:
       return set_marker(key, value, keep_s);
     case Step::Kind::kPutStatus:
-      return statuses_.set(status_key(instance, key), status_value(instance));
+      return put_status(instance, status_key(instance, key));
     case Step::Kind::kDeleteRecord:
       if (key == instance.key) instance.refused = false;
       set_marker(key, "", 0);
@@ -242,9 +235,7 @@ bool LocalServices::has_marker(const std::string& key) const {
 }
 
 bool LocalServices::concerns_this_host(const Finding& found) const {
-  const auto leads_to = [&found](const auto& each) {
-    return each.second.host == found.record.host;
-  };
+  const auto leads_to = [&](const auto& each) { return each.second.host == found.record.host; };
   return records_.is_own_lease(found.lease) || std::ranges::any_of(instances_, leads_to);
 }
 
@@ -277,18 +268,11 @@ std::string LocalServices::status_key(const LocalInstance& instance, const std::
   return keys_.statuses() + keys_.path(key, instance.service.owner);
 }
 
-std::string LocalServices::status_value(const LocalInstance& instance) const {
-  etcd::ServiceInstance status = instance.checks->summary(/*verdicts=*/true);
-  status.state = "failing";
-  status.reason = instance.checks->reason();
-  if (const std::string* const reason = drain_of(instance.service)) {
-    status.state = "drained";
-    status.reason = reason->empty() ? "drained by an operator" : *reason;
-  }
-  const auto before =
-      etcd::parse_status_record(statuses_.value(status_key(instance, instance.key)));
+void LocalServices::put_status(const LocalInstance& instance, const std::string& key) {
+  etcd::ServiceInstance status = instance.checks->status();
+  const auto before = etcd::parse_status_record(statuses_.value(key));
   status.since = before && before->state == status.state ? before->since : etcd::utc_now();
-  return etcd::service_status_value(status);
+  statuses_.set(key, etcd::service_status_value(status));
 }
 
 // ---- the host's record

@@ -90,10 +90,8 @@ class LocalServices {
   void on_written(const std::string& key, bool accepted);
   // The instance whose plain key, or else whose key in use, this is. May be null.
   LocalInstance* instance_at(const std::string& key);
-  // The reason, which may be empty, or null if the service is not drained.
-  const std::string* drain_of(const Declaration& service) const;
   std::string status_key(const LocalInstance& instance, const std::string& key) const;
-  std::string status_value(const LocalInstance& instance) const;
+  void put_status(const LocalInstance& instance, const std::string& key);
   bool may_be_registered(const LocalInstance& instance) const;
 
   void publish_host();

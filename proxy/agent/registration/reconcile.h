@@ -47,10 +47,10 @@ struct LocalInstance {
 struct Read {
   enum class Repeat : uint8_t { kNever, kAfterReconnect, kAtAudits };
 
-  std::string key;        // or a directory, with a trailing slash
-  bool markers;           // otherwise live records
-  Repeat repeat;          // when its result is no longer trusted
-  bool essential = true;  // false: not worth a call of its own if the role denies a batch
+  std::string key;                 // or a directory, with a trailing slash
+  bool markers;                    // otherwise live records
+  Repeat repeat = Repeat::kNever;  // when its result is no longer trusted
+  bool essential = true;           // false: not worth a call of its own if the role denies a batch
 };
 
 // A record or marker that a read has found.
@@ -62,8 +62,7 @@ struct Finding {
   std::string value;
   etcd::LiveRecord record;  // the value; without a host if that is invalid
   int64_t lease = 0;
-  bool ours =
-      false;  // this process has written the marker, or it or its predecessor holds the lease
+  bool ours = false;  // a marker of this process, or a record on its or its predecessor's lease
   Process process = Process::kUnprobed;  // at the record's address
 };
 

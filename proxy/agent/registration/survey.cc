@@ -32,10 +32,6 @@ void Survey::settle(const std::string& key, bool marker) {
   }
 }
 
-void Survey::forget(const std::string& key) {
-  for (const bool markers : {false, true}) entries_.erase({key, markers});
-}
-
 void Survey::probe(const std::string& key) {
   Entry& entry = entries_.at({key, true});
   if (entry.probe || !entry.result || entry.result->empty()) return;

@@ -29,8 +29,7 @@ class Survey {
   // The latest result, or null if there is none yet. The first call starts the read, and so does
   // one with `again`.
   const std::vector<Finding>* result(const Read& read, bool again = false);
-  // Discards the results of the reads of this key or directory.
-  void forget(const std::string& key);
+  void forget(const Read& read) { entries_.erase({read.key, read.markers}); }
   // Removes a finding that has been dealt with from all results.
   void settle(const std::string& key, bool marker);
   // Sets Finding::process of the marker that has been found at this key.

@@ -59,8 +59,7 @@ void LeasedRecords::send_last(std::vector<etcdserverpb::TxnRequest> writes, cons
     return caller_.call(client::kLeaseRevoke, client::revoke_request(records_.lease),
                         [this](const Status& status, const auto&) { finish_withdrawal(status); });
   }
-  const etcdserverpb::TxnRequest& next = writes.front();
-  caller_.call(client::kTxn, next, [this, writes, error](const Status& status, const auto&) {
+  caller_.call(client::kTxn, writes.front(), [=, this](const Status& status, const auto&) {
     std::vector<etcdserverpb::TxnRequest> rest = writes;
     if (etcd::errors::kTooManyOps.matches(status) && split_first(rest))
       return send_last(rest, error);
