@@ -65,6 +65,7 @@ void Reload::look() {
 }
 
 void Reload::apply(const Options& options) {
+  for (const std::string& warning : options.ignored_settings) LOG_WARN(logger_, warning);
   const Effective before = std::exchange(effective_, options.effective);
   std::vector<std::string> changed = difference(before, effective_);
   const auto take = [&](const std::string& name) { return std::erase(changed, name) > 0; };

@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/base/redact.h"
+#include "common/base/spelling.h"
 #include "common/config/file.h"
 #include "common/config/flags.h"
 #include "common/config/option_value.h"
@@ -23,9 +24,33 @@ Exit failure(std::string message, int code = 1) {
 Exit flag_failure(const Schema& schema, const FlagError& error) {
   // cobra says "Error: " before it.
   std::string text = schema.syntax == Syntax::kCobra ? "Error: " + error.message : error.message;
-  if (error.show_usage) text += "\n" + (schema.usage.empty() ? help_text(schema) : schema.usage);
-  if (!text.ends_with('\n')) text += '\n';
-  return Exit{.code = error.exit_code, .to_stderr = true, .text = std::move(text)};
+  if (!error.nearest.empty()) text += "\nDid you mean --" + error.nearest + "?";
+  Exit exit = error.mention_help ? usage_error(schema, text) : failure(text);
+  exit.code = error.exit_code;
+  return exit;
+}
+
+std::string suggestion(const std::string& nearest) {
+  return nearest.empty() ? "" : "; did you mean " + nearest + "?";
+}
+
+// Why a name or path is probably not what its author meant, or "". Does not quote the text.
+std::string doubt_about_text(const std::string& text) {
+  if (text == "true" || text == "false")
+    return "is not a switch, so true and false are taken as names";
+  if (text.starts_with("~/")) return "begins with ~, which is not expanded; give the full path";
+  if (text.find("${") != std::string::npos) return "contains ${, but variables are not expanded";
+  return "";
+}
+
+std::string doubt_about_value(const Option& option, const Value& value) {
+  if (option.secret || option.value_optional) return "";
+  if (option.type == Type::kString) return doubt_about_text(std::get<std::string>(value));
+  if (option.type != Type::kList) return "";
+  for (const std::string& text : std::get<std::vector<std::string>>(value)) {
+    if (std::string doubt = doubt_about_text(text); !doubt.empty()) return doubt;
+  }
+  return "";
 }
 
 // A value from one source, and what messages call the place it came from.
@@ -45,6 +70,7 @@ void check_schema(const Schema& schema) {
   }
   CHECK_MSG(schema.config_file_option.empty() || names.count(schema.config_file_option) == 1,
             schema.config_file_option);
+  for (const std::string& name : schema.main_flags) CHECK_MSG(names.contains(name), name);
   if (!schema.items.key.empty()) check_schema(item_schema(schema));
 }
 
@@ -85,6 +111,7 @@ class Loader {
     for (FlagError& error : flags.errors) {
       mistakes_.push_back({std::move(error.option), std::move(error.message)});
     }
+    settings_.warnings_ = std::move(flags.warnings);
     GivenValues from_flags(schema_.options.size());
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       std::optional<Value>& value = flags.values[i];
@@ -150,13 +177,21 @@ class Loader {
 
   Settings& settings() { return settings_; }
   std::vector<Mistake>& mistakes() { return mistakes_; }
-  // Of the file, that no flag has either.
-  std::vector<Mistake>& unknown_keys() { return unknown_keys_; }
+  // Mistakes in the file that do not prevent a start.
+  std::vector<Mistake>& tolerated() { return tolerated_; }
 
  private:
   const Option& option(size_t i) const { return schema_.options[i]; }
   bool is_config_file(size_t i) const { return option(i).name == schema_.config_file_option; }
   void warn(std::string text) { settings_.warnings_.push_back(std::move(text)); }
+  void warn_misspelled(const std::string& text) {
+    settings_.ignored_.push_back(text);
+    warn(text);
+  }
+  void tolerate(const std::string& mistake, const std::string& nearest = "") {
+    tolerated_.push_back({"", mistake});
+    warn_misspelled(mistake + ", ignored" + suggestion(nearest));
+  }
   void wrong(size_t i, std::string text) { mistakes_.push_back({option(i).name, std::move(text)}); }
 
   // "NAME=value" in its parts.
@@ -174,6 +209,20 @@ class Loader {
     return SIZE_MAX;
   }
 
+  // Without the variable's value, which may be a password.
+  void warn_unrecognized(std::string_view variable) {
+    const std::string& prefix = schema_.env_prefix;
+    std::vector<std::string> names;
+    for (const Option& each : schema_.options) {
+      const std::string name = environment_name(schema_, each);
+      if (!each.hidden && name.starts_with(prefix)) names.push_back(name.substr(prefix.size()));
+    }
+    const std::string nearest = nearest_name(variable.substr(prefix.size()), names);
+    const std::string text = "unrecognized environment variable " + std::string(variable);
+    if (nearest.empty()) return warn(text);
+    warn_misspelled(text + suggestion(prefix + nearest));
+  }
+
   void read_environment(const std::vector<std::string_view>& environment, GivenValues* given) {
     if (schema_.env_prefix.empty()) return;
     for (const std::string_view variable : environment) {
@@ -181,10 +230,7 @@ class Loader {
       const size_t i = find_variable(name);
       if (i == SIZE_MAX) {
         // Never an error: Kubernetes sets <SERVICE>_PORT and the like for a service of that name.
-        if (name.starts_with(schema_.env_prefix)) {
-          // Without its value, which may be the password of a misspelled variable.
-          warn("unrecognized environment variable " + std::string(name));
-        }
+        if (name.starts_with(schema_.env_prefix)) warn_unrecognized(name);
         continue;
       }
       if (text.empty()) continue;  // as unset, as in etcd
@@ -224,12 +270,13 @@ class Loader {
       if (schema_.unknown_keys == Schema::UnknownKeys::kError) {
         mistakes_.push_back({"", unknown.place + ": unknown key"});
       } else if (unknown.is_flag) {
-        warn(unknown.place + ": unknown key, ignored; this setting is available only as a flag");
+        warn_misspelled(unknown.place +
+                        ": unknown key, ignored; this setting is available only as a flag");
       } else {
-        warn(unknown.place + ": unknown key, ignored");
-        unknown_keys_.push_back({"", unknown.place + ": unknown key"});
+        tolerate(unknown.place + ": unknown key", unknown.nearest);
       }
     }
+    for (const std::string& text : content->ignored) tolerate(text);
     std::move(content->mistakes.begin(), content->mistakes.end(), std::back_inserter(mistakes_));
     take(*content, path, "", given);
     items_ = std::move(content->items);
@@ -301,6 +348,9 @@ class Loader {
       if (!option(i).deprecated.empty()) {
         warn((*given)->place + " is deprecated: " + option(i).deprecated);
       }
+      if (const std::string doubt = doubt_about_value(option(i), (*given)->value); !doubt.empty()) {
+        warn((*given)->place + " " + doubt);
+      }
       entry.value = std::move((*given)->value);
       entry.source = source;
       entry.line = std::move((*given)->line);
@@ -338,7 +388,7 @@ class Loader {
   const Schema& schema_;
   Settings settings_;
   std::vector<FileContent> items_;
-  std::vector<Mistake> mistakes_, unknown_keys_;
+  std::vector<Mistake> mistakes_, tolerated_;
 };
 
 Loaded load(const Schema& schema, const Input& input) {
@@ -362,7 +412,7 @@ std::variant<Checked, Exit> check(const Schema& schema, const Input& input) {
   Loader loader(schema);
   if (std::optional<Exit> exit = loader.run(input, /*go_on=*/true)) return *std::move(exit);
   Checked checked{std::move(loader.settings()), std::move(loader.mistakes())};
-  std::move(loader.unknown_keys().begin(), loader.unknown_keys().end(),
+  std::move(loader.tolerated().begin(), loader.tolerated().end(),
             std::back_inserter(checked.mistakes));
   return checked;
 }

@@ -35,7 +35,7 @@ enum class Type : uint8_t {
   kInt64,
   kUint64,
   kUint32,
-  kDuration,  // Go's form; in a file also an integer: nanoseconds
+  kDuration,  // Go's form; in a file also an integer, see Schema::etcd_file_rules
   kBytes,     // see parse_bytes
   kList,      // of strings: comma separated; in a file also a sequence
   kEnum,      // a string, one of `choices`
@@ -113,12 +113,18 @@ struct Items {
   std::vector<Items> nested;
 };
 
+struct Example {
+  std::string purpose;  // a short sentence
+  std::string command;  // may have several lines
+};
+
 struct Schema {
   std::string
       program;  // for the usage line: "gatehouse-proxy" or "gatehouse-proxy grpc-proxy start"
   std::string description;  // one or two sentences at the top of the help
-  // What stands below the message of a wrong flag; "" is the whole help.
-  std::string usage;
+  // The help begins with these, and repeats the main flags in their groups.
+  std::vector<Example> examples;
+  std::vector<std::string> main_flags;
   Syntax syntax = Syntax::kGoFlag;
   std::vector<Option> options;
   Items items;
@@ -134,6 +140,10 @@ struct Schema {
   // kLowest: flags beat environment beats file. kExclusive (etcd): with a file, all other flags and
   // variables are ignored, with a warning; the values of the variables are not even read.
   enum class FileMode : uint8_t { kLowest, kExclusive } file_mode = FileMode::kLowest;
+  // Normally, '_' in a key means '-', and a duration without a unit is ignored with a warning if
+  // that many nanoseconds are less than a millisecond. By etcd's rules, such a key is unknown, and
+  // such a duration applies; both get a warning.
+  bool etcd_file_rules = false;
   // Keys of the file that no option has: a warning each, or an error.
   enum class UnknownKeys : uint8_t { kWarn, kError } unknown_keys = UnknownKeys::kWarn;
   // Keys of the file that another schema reads: neither looked at nor unknown.
@@ -192,6 +202,8 @@ class Settings {
 
   // For the log: deprecated options, unknown variables and keys, ignored flags.
   const std::vector<std::string>& warnings() const { return warnings_; }
+  // The warnings about settings that do not apply because they are misspelled or lack a unit.
+  const std::vector<std::string>& ignored() const { return ignored_; }
 
  private:
   friend class Loader;
@@ -208,6 +220,7 @@ class Settings {
   std::vector<Entry> entries_;  // as Schema::options
   std::vector<Settings> items_;
   std::vector<std::string> warnings_;
+  std::vector<std::string> ignored_;
 };
 
 using Loaded = std::variant<Settings, Exit>;
@@ -232,7 +245,8 @@ std::optional<Exit> take_command(const Schema& schema, std::vector<std::string_v
 bool has_flag(const Schema& schema, const Input& input, std::string_view name);
 
 // What --check-config begins with: load() that a mistake does not end. An option whose value is
-// wrong has its default. Keys that no option and no flag has are mistakes, too. Exit: the help.
+// wrong has its default. What the file has among Settings::ignored() is a mistake, too. Exit: the
+// help.
 struct Checked {
   Settings settings;
   std::vector<Mistake> mistakes;

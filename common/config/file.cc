@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -14,6 +15,7 @@
 #include "common/base/ascii.h"
 #include "common/base/plain_text.h"
 #include "common/base/saved_text.h"
+#include "common/base/spelling.h"
 #include "common/config/option_value.h"
 #include "common/config/values.h"
 #include "common/config/yaml_documents.h"
@@ -58,6 +60,19 @@ std::string second_document_warning(const Schema& schema) {
   if (schema.keys_of_others.empty())
     return "a second document, ignored; only the first one is read";
   return "a second document, ignored except for " + join_list(schema.keys_of_others);
+}
+
+// etcd's files hold durations as integers, in nanoseconds.
+bool is_bare_duration(const Option& option, const std::string& text) {
+  return option.type == Type::kDuration && !text.empty() &&
+         text.find_first_not_of("0123456789", text[0] == '-' ? 1 : 0) == std::string::npos;
+}
+
+// Whether a bare number is too small to have been meant as nanoseconds.
+bool lacks_unit(const Option& option, const YAML::Node& node, const Value& value) {
+  if (!node.IsScalar() || !is_bare_duration(option, node.Scalar())) return false;
+  const auto duration = std::get<std::chrono::nanoseconds>(value);
+  return duration.count() > 0 && duration < std::chrono::milliseconds(1);
 }
 
 class Reader {
@@ -108,15 +123,58 @@ class Reader {
     content_.mistakes.push_back({option, place(node, key) + ": " + what});
   }
 
+  std::vector<std::string> known_keys() const {
+    std::vector<std::string> keys = schema_.keys_of_others;
+    if (!schema_.items.key.empty()) keys.push_back(schema_.items.key);
+    for (const Option& option : schema_.options) {
+      const std::string key = file_key(option);
+      if (key.empty()) continue;
+      keys.push_back(key);
+      for (size_t dot = key.find('.'); dot != std::string::npos; dot = key.find('.', dot + 1)) {
+        keys.push_back(key.substr(0, dot));
+      }
+    }
+    return keys;
+  }
+
+  bool is_known(const std::string& key) const { return std::ranges::count(known_keys(), key) > 0; }
+
+  UnknownKey unknown_key(const YAML::Node& name, const std::string& key) const {
+    UnknownKey unknown{.place = place(name, key)};
+    if (name.Scalar().starts_with(kNoBreakSpace)) {
+      unknown.place += " (indented with no-break spaces)";
+    }
+    // Finding the nearest key takes time, which a file of something else is not worth.
+    constexpr size_t kMaxSuggestions = 100;
+    if (content_.unknown.size() >= kMaxSuggestions) return unknown;
+    const auto flag = std::ranges::find(schema_.options, key, &Option::name);
+    if (flag == schema_.options.end()) {
+      unknown.nearest = nearest_name(key, known_keys());
+    } else {
+      unknown.nearest = file_key(*flag);  // in a section
+      unknown.is_flag = unknown.nearest.empty();
+    }
+    return unknown;
+  }
+
   void read_map(const YAML::Node& map, const std::string& prefix) {
+    const auto entries = merged_entries(map);
+    std::set<std::string> written;
+    for (const auto& pair : entries) written.insert(prefix + ascii::lower(pair.first.Scalar()));
     std::set<std::string> seen;
-    for (const auto& pair : merged_entries(map)) {
+    for (const auto& pair : entries) {
       if (!pair.first.IsScalar()) {
         wrong(pair.first, prefix, "a key must be a plain word");
         continue;
       }
       // etcd's reader does not mind the case of keys; ours are in small letters.
-      const std::string key = prefix + ascii::lower(pair.first.Scalar());
+      std::string key = prefix + ascii::lower(pair.first.Scalar());
+      std::string hyphenated = key;
+      std::ranges::replace(hyphenated, '_', '-');
+      // If a file has both spellings, the one with underscores stays unknown.
+      if (!schema_.etcd_file_rules && !written.contains(hyphenated) && is_known(hyphenated)) {
+        key = hyphenated;
+      }
       if (seen.insert(key).second) {
         read_entry(pair.first, pair.second, key);
       } else {
@@ -129,21 +187,17 @@ class Reader {
     if (!schema_.items.key.empty() && key == schema_.items.key) return read_items(name, node);
     const auto& others = schema_.keys_of_others;
     if (std::find(others.begin(), others.end(), key) != others.end()) return;
-    bool is_section = false, is_flag = false;
+    bool is_section = false;
     std::optional<size_t> own;
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       const std::string option_key = file_key(schema_.options[i]);
       if (option_key == key) own = i;
       is_section = is_section || option_key.starts_with(key + ".");
-      is_flag = is_flag || schema_.options[i].name == key;
     }
     // "check: tcp", or "check: {http: /healthz}".
     if (own && !(is_section && node.IsMap())) return read_option(*own, name, node, key);
     if (!is_section) {
-      if (defines_anchor(name, node)) return;
-      std::string where = place(name, key);
-      if (name.Scalar().starts_with(kNoBreakSpace)) where += " (indented with no-break spaces)";
-      content_.unknown.push_back({std::move(where), is_flag});
+      if (!defines_anchor(name, node)) content_.unknown.push_back(unknown_key(name, key));
     } else if (node.IsMap()) {
       read_map(node, key + ".");
     } else if (!node.IsNull()) {
@@ -170,6 +224,8 @@ class Reader {
       for (const UnknownKey& unknown : content.unknown) {
         content_.mistakes.push_back({"", unknown.place + ": unknown key"});
       }
+      content_.ignored.insert(content_.ignored.end(), content.ignored.begin(),
+                              content.ignored.end());
       content_.items.push_back(std::move(content));
     }
   }
@@ -191,16 +247,20 @@ class Reader {
     const bool scalar = node.IsScalar() && !option.verbatim;
     Result<Value> value = scalar ? from_scalar(option, node) : from_other(option, node);
     if (!value.ok()) return wrong(name, key, value.status().message(), option.name);
+    if (lacks_unit(option, node, *value)) {
+      const std::string& number = node.Scalar();
+      const std::string text =
+          place(name, key) + ": " + number + " needs a unit (such as " + number + "s)";
+      if (!schema_.etcd_file_rules) return content_.ignored.push_back(text);
+      content_.warnings.push_back(text + "; as in etcd, it now means nanoseconds");
+    }
     content_.values[index] = FileValue{*std::move(value), name.Mark().line + 1};
   }
 
   static Result<Value> from_scalar(const Option& option, const YAML::Node& node) {
     std::string text = node.Scalar();
     const bool quoted = node.Tag() == "!";
-    if (option.type == Type::kDuration && !text.empty() &&
-        text.find_first_not_of("0123456789", text[0] == '-' ? 1 : 0) == std::string::npos) {
-      text += "ns";  // etcd's files hold durations as integers
-    }
+    if (is_bare_duration(option, text)) text += "ns";
     if (option.type == Type::kBool && !quoted) {
       // YAML 1.1, which etcd's reader follows.
       for (const char* yes : {"yes", "Yes", "YES", "on", "On", "ON", "y", "Y"}) {

@@ -20,6 +20,7 @@ struct FileValue {
 struct UnknownKey {
   std::string place;
   bool is_flag = false;  // there is a flag of this name, which files do not have
+  std::string nearest;   // the key that was probably meant, or ""
 };
 
 struct FileContent {
@@ -29,6 +30,8 @@ struct FileContent {
   // Values that cannot be taken, and what else is wrong: all of it, in the order of the file.
   std::vector<Mistake> mistakes;
   std::vector<std::string> warnings;
+  // Values that are left out although the program starts: "<file>:<line>: <key>: <why>".
+  std::vector<std::string> ignored;
 };
 
 // What an item of `schema.items` is read by: its own options, then those of the program that it may

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/redact.h"
+#include "common/base/spelling.h"
 #include "common/config/option_value.h"
 
 namespace gatehouse::config {
@@ -77,6 +78,7 @@ class Parser {
         if (!flags_.help) {
           fail("unknown shorthand flag: '" + std::string(1, word[1]) + "' in " +
                without_flag_value(word));
+          flags_.errors.back().nearest = nearest_flag(word.substr(1, word.find('=') - 1));
         }
       }
     }
@@ -90,9 +92,18 @@ class Parser {
     flags_.errors.push_back({go() ? 2 : 1, std::move(message), true, option});
   }
 
+  std::string nearest_flag(std::string_view name) const {
+    std::vector<std::string> names;
+    for (const Option& option : schema_.options) {
+      if (!option.hidden) names.push_back(option.name);
+    }
+    return nearest_name(name, names);
+  }
+
   // The next word may be the value of a flag that nobody knows.
   void fail_at_unknown(const Word& word, std::string message) {
     fail(std::move(message));
+    flags_.errors.back().nearest = nearest_flag(word.name);
     if (!word.value.has_value() && !rest_.empty() && !rest_.front().starts_with('-')) {
       rest_ = rest_.subspan(1);
     }
@@ -123,6 +134,13 @@ class Parser {
     if (rest_.empty()) return std::nullopt;
     const std::string_view next = rest_.front();
     rest_ = rest_.subspan(1);
+    // As after "--namespace $UNSET".
+    const std::optional<Word> flag =
+        next.starts_with("--") ? split_word(next.substr(2)) : std::nullopt;
+    if (flag.has_value() && find(flag->name) != SIZE_MAX) {
+      flags_.warnings.push_back("--" + option.name + " has no value, so it takes the flag --" +
+                                std::string(flag->name) + " as its value");
+    }
     return next;
   }
 
@@ -151,7 +169,13 @@ class Parser {
                       : "invalid value " + quote(*value) + " for flag -" + name + ": " + reason,
                   name);
     }
-    flags_.values[index] = *std::move(parsed);
+    std::optional<Value>& slot = flags_.values[index];
+    if (option.type == Type::kList && slot.has_value() && *slot != *parsed) {
+      flags_.warnings.push_back("--" + name +
+                                " is given more than once, and only the last one applies; "
+                                "separate its values with commas");
+    }
+    slot = *std::move(parsed);
   }
 
   // github.com/spf13/pflag, which cobra uses.

@@ -11,12 +11,13 @@
 
 namespace gatehouse::config {
 
-// The message is without usage and newline; exit_code and wording are those of schema.syntax.
+// The message is one line, without a newline; exit_code and wording are those of schema.syntax.
 struct FlagError {
   int exit_code;
   std::string message;
-  bool show_usage;
-  std::string option;  // whose value does not parse
+  bool mention_help;
+  std::string option;   // whose value does not parse
+  std::string nearest;  // the flag that an unknown one was probably meant to be, or ""
 };
 
 struct Flags {
@@ -25,6 +26,7 @@ struct Flags {
   // What is wrong, in the order of the words. A program that starts ends at the first, and only the
   // first is sure: what a word after an unknown flag is, is a guess.
   std::vector<FlagError> errors;
+  std::vector<std::string> warnings;  // of what parses, but was probably meant otherwise
 };
 
 Flags parse_flags(const Schema& schema, std::span<const std::string_view> arguments);

@@ -103,6 +103,15 @@ void append_option(std::string& out, std::string_view dashes, const Option& opti
   append_wrapped(out, described(option), kHelpColumn, width);
 }
 
+void append_example(std::string& out, const Example& example) {
+  out += "  # " + example.purpose + "\n  ";
+  for (const char c : example.command) {
+    out += c;
+    if (c == '\n') out += "      ";
+  }
+  out += '\n';
+}
+
 }  // namespace
 
 std::string help_text(const Schema& schema, size_t width) {
@@ -112,6 +121,12 @@ std::string help_text(const Schema& schema, size_t width) {
     out += '\n';
   }
   out += "Usage:\n  " + schema.program + " [flags]\n";
+  if (!schema.examples.empty()) out += "\nExamples:\n";
+  for (const Example& example : schema.examples) append_example(out, example);
+  if (!schema.main_flags.empty()) out += "\nMain flags:\n";
+  for (const std::string& name : schema.main_flags) {
+    append_option(out, "--", *std::ranges::find(schema.options, name, &Option::name), width);
+  }
   for (const std::string_view group : groups_of(schema)) {
     out += '\n' + std::string(group.empty() ? "Flags" : group) + ":\n";
     for (const Option& option : schema.options) {

@@ -68,10 +68,10 @@ Exit check_result(std::string_view what, const std::vector<Mistake>& mistakes,
   }
   if (mistakes.empty()) exit.text = std::string(what) + " is right\n";
   for (const std::string& warning : warnings) {
-    // An unknown key is a warning at a start and a mistake here.
-    const bool is_mistake =
-        std::any_of(reported.begin(), reported.end(),
-                    [&](std::string_view text) { return warning.starts_with(text); });
+    // An unknown key is a warning at a start and a mistake here. It is repeated only with advice.
+    const bool is_mistake = std::any_of(
+        reported.begin(), reported.end(),
+        [&](std::string_view text) { return warning == std::string(text) + ", ignored"; });
     if (!is_mistake) exit.warnings.push_back(warning);
   }
   return exit;

@@ -328,18 +328,33 @@ config::Schema option_schema() {
   schema.program = "gatehouse-member";
   schema.description =
       "Runs one member of a replicated key-value cluster. Compatible with etcd's API and flags.";
-  schema.usage =
-      "Usage:\n\n"
-      "  gatehouse-member [flags]\n    Start a member.\n\n"
-      "  gatehouse-member --version\n    Show the version.\n\n"
-      "  gatehouse-member -h | --help\n    Show all flags.\n\n"
-      "  gatehouse-member --config-file <path>\n"
-      "    Read a YAML or JSON file and ignore other flags and environment variables.\n"
-      "    In the file, a duration without a unit is in nanoseconds.\n";
+  schema.examples = {
+      {"A cluster of one member, for clients on this host",
+       "gatehouse-member --name m1 --data-dir m1.etcd"},
+      {"The first of three members",
+       "gatehouse-member --name m1 --data-dir m1.etcd \\\n"
+       "--listen-client-urls http://10.0.0.1:2379 --advertise-client-urls http://10.0.0.1:2379 \\\n"
+       "--listen-peer-urls http://10.0.0.1:2380 --initial-advertise-peer-urls http://10.0.0.1:2380 "
+       "\\\n"
+       "--initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380"},
+      {"Validate a configuration file",
+       "gatehouse-member --config-file etcd.conf.yml --check-config"}};
+  schema.main_flags = {"name",
+                       "data-dir",
+                       "listen-client-urls",
+                       "advertise-client-urls",
+                       "listen-peer-urls",
+                       "initial-advertise-peer-urls",
+                       "initial-cluster",
+                       "autopilot",
+                       "backup-to",
+                       "config-file"};
   schema.env_prefix = "ETCD_";
   schema.env_conflict = config::Schema::EnvConflict::kError;
   schema.config_file_option = "config-file";
   schema.file_mode = config::Schema::FileMode::kExclusive;
+  // A key that etcd ignores, such as data_dir, must not take effect when a member replaces it.
+  schema.etcd_file_rules = true;
   schema.options = member_options();
   // The legacy table copies from those before it.
   for (const auto& part : {discovery_options, service_options}) {

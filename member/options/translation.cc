@@ -392,6 +392,13 @@ void translate_storage(const OptionValues& values, Options* options, config::Mis
   }
   options->max_wals = values.uint64("max-wals");
   options->quota_backend_bytes = number_or(values.int64("quota-backend-bytes"), kDefaultQuotaBytes);
+  // Even an empty database is larger.
+  constexpr int64_t kMinPlausibleQuotaBytes = 16384;
+  if (options->quota_backend_bytes > 0 && options->quota_backend_bytes < kMinPlausibleQuotaBytes) {
+    options->warnings.push_back("--quota-backend-bytes is only " +
+                                std::to_string(options->quota_backend_bytes) +
+                                " bytes, so writes will be rejected");
+  }
   options->backend_batch_interval =
       values.duration_or("backend-batch-interval", kDefaultBatchInterval);
   options->backend_batch_limit = number_or(values.int64("backend-batch-limit"), kDefaultBatchLimit);
@@ -404,6 +411,13 @@ void translate_storage(const OptionValues& values, Options* options, config::Mis
   options->unsafe_no_fsync = values.boolean("unsafe-no-fsync");
   options->memory_mlock = values.boolean("memory-mlock");
   translate_auto_compaction(values, &options->auto_compaction, mistakes);
+  const std::string& retention = values.string("auto-compaction-retention");
+  if (options->auto_compaction.revisions > 0 &&
+      retention.find_first_not_of("0123456789") != std::string::npos) {
+    options->warnings.push_back("--auto-compaction-retention=" + retention + " retains " +
+                                std::to_string(options->auto_compaction.revisions) +
+                                " revisions; a duration needs --auto-compaction-mode=periodic");
+  }
 }
 
 void translate_requests(const OptionValues& values, Options* options, config::Mistakes* mistakes) {

@@ -184,6 +184,10 @@ void translate_tls_of_clients(const OptionValues& values, Options* options,
           url.to_string());
     }
   }
+  if (!tls.server.has_value() && !values.string("trusted-ca-file").empty()) {
+    options->warnings.emplace_back(
+        "--trusted-ca-file has no effect without --cert-file and an https:// client URL");
+  }
   // Without a listener that uses them the files are not even looked at.
   if (secured == nullptr) tls.server.reset();
   options->client_tls = std::move(tls);
@@ -225,6 +229,11 @@ void translate_tls_of_peers(const OptionValues& values, Options* options,
         "scheme is HTTP while key and cert files are present; ignoring key and cert files for " +
         url.to_string());
   }
+  if (!tls.server.has_value() &&
+      (!dialing.ca_file.empty() || values.boolean("peer-client-cert-auth"))) {
+    options->warnings.emplace_back(
+        "peers are not asked for certificates without --peer-cert-file and an https:// peer URL");
+  }
   if (secured == nullptr) tls.server.reset();
   options->peer_tls = std::move(tls);
 }
@@ -240,7 +249,12 @@ Result<Options::AuthToken> parse_auth_token(const std::string& text,
     token.kind = Kind::kNone;
     return token;
   }
-  if (items.front() == "simple") return token;
+  if (items.front() == "simple") {
+    if (items.size() > 1) {
+      warnings.emplace_back("--auth-token=simple ignores its options; see --auth-token-ttl");
+    }
+    return token;
+  }
   if (items.front() != "jwt") return bad;
   token.kind = Kind::kJwt;
   items.erase(items.begin());

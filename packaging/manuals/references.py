@@ -11,6 +11,7 @@ import dataclasses
 import pathlib
 import re
 import subprocess
+import textwrap
 from collections.abc import Iterable, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -87,8 +88,12 @@ def flag_table(text: str, title: str = "Flag") -> str:
 def daemon_flags(text: str) -> Iterator[str]:
     for paragraph in text.strip().split("\n\n"):
         heading, _, body = paragraph.partition(":\n")
+        if heading == "Main flags":  # repeated in their groups
+            continue
         if not body:
             yield prose(paragraph)
+        elif heading == "Examples":
+            yield f"```sh ignore\n{textwrap.dedent(body)}\n```"
         elif heading == "Usage":
             yield code(body.strip())
         elif body.startswith("  --"):

@@ -111,6 +111,9 @@ config::Schema schema() {
   out.program = "gatehouse-proxy gateway start";
   out.description =
       "Forwards TCP connections to cluster members without terminating TLS or inspecting requests.";
+  out.examples = {{"Forward 127.0.0.1:23790 to two members",
+                   out.program + " --endpoints 10.0.0.1:2379,10.0.0.2:2379"},
+                  {"Find the members in DNS", out.program + " --discovery-srv example.com"}};
   out.syntax = config::Syntax::kCobra;
   for (std::vector<Option> options : {etcds(), ours()}) {
     std::move(options.begin(), options.end(), std::back_inserter(out.options));

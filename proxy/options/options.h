@@ -159,6 +159,7 @@ struct Options : Destination {
   // For the log: every option with its value, and what was odd.
   std::vector<std::pair<std::string, std::string>> effective;
   std::vector<std::string> warnings;
+  std::vector<std::string> ignored_settings;  // the warnings that the web page shows too
 };
 
 // Where services of this host are declared.

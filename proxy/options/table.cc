@@ -546,6 +546,16 @@ config::Schema option_schema(CommandLine command_line) {
     schema.program += " grpc-proxy start";
     schema.syntax = config::Syntax::kCobra;
   }
+  schema.examples = {
+      {"Serve a cluster at 127.0.0.1:23790, with a web page at /ui",
+       schema.program + " --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"},
+      {"The same for a cluster with TLS and users, keeping /config/ in memory",
+       schema.program + " --endpoints https://10.0.0.1:2379 --cacert ca.crt \\\n"
+                        "--cert proxy.crt --key proxy.key --user proxy:PASSWORD --mirror /config/"},
+      {"Validate a configuration file",
+       schema.program + " --config-file proxy.yml --check-config"}};
+  schema.main_flags = {"endpoints", "listen-addr", "cacert",    "cert",       "key",
+                       "user",      "mirror",      "namespace", "config-file"};
   schema.config_file_option = "config-file";
   schema.items = routes();
   schema.keys_of_others = {"services", "templates"};

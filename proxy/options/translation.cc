@@ -124,8 +124,12 @@ void Translator::listening() {
   options_.client_limits = {settings_.uint32("max-connections-per-client"),
                             settings_.uint32("max-requests-per-second-per-client")};
   options_.browsers = {settings_.list("host-whitelist"), settings_.list("cors")};
+  for (const char* name : {"host-whitelist", "cors"}) {
+    if (settings_.list(name).empty()) warn(called(name) + " is empty, which allows all, like *");
+  }
   options_.max_concurrent_streams = settings_.uint32("max-concurrent-streams");
   options_.response_memory_bytes = settings_.uint64("response-memory-bytes");
+  doubt_memory_size("response-memory-bytes");
   options_.response_stall_timeout = duration("response-stall-timeout");
   options_.keepalive_min_time = duration("grpc-keepalive-min-time");
   options_.keepalive_interval = duration("grpc-keepalive-interval");
@@ -157,6 +161,7 @@ void Translator::registration() {
 void Translator::names() {
   options_.dns.is_public = settings_.boolean("dns-public");
   options_.dns.prefix = settings_.string("dns-prefix");
+  doubt_prefix("dns-prefix", options_.dns.prefix);
   if (options_.dns.prefix.ends_with('/')) options_.dns.prefix.pop_back();
   for (const std::string& text : settings_.list("dns-zones")) {
     std::optional<dns::Name> zone = dns::Name::parse(text);
@@ -258,6 +263,7 @@ void Translator::process() {
   options_.log.outputs = settings_.list("log-outputs");
   if (options_.log.outputs.empty()) wrong("log-outputs", "--log-outputs must not be empty");
   if (mistakes_.all().empty()) effective();
+  options_.ignored_settings = settings_.ignored();
   options_.warnings.insert(options_.warnings.begin(), settings_.warnings().begin(),
                            settings_.warnings().end());
 }

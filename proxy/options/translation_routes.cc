@@ -84,6 +84,7 @@ void Translator::destination() {
     }
   }
   options_.key_namespace = settings_.string("namespace");
+  doubt_prefix("namespace", options_.key_namespace);
   member_tls();
   members();
   account();
@@ -132,6 +133,13 @@ void Translator::members() {
     } else {
       wrong("endpoints", seen.add(called("endpoints"), text, address->to_string()));
     }
+  }
+  const auto is_clear = [](const std::string& text) { return text.starts_with("http://"); };
+  const auto clear = std::ranges::find_if(options_.endpoints, is_clear);
+  if (clear != options_.endpoints.end() && options_.tls_unless_stated &&
+      (settings_.is_set("cacert") || settings_.is_set("cert"))) {
+    warn(called("endpoints") + ": " + *clear + " is reached without TLS, despite " +
+         called(settings_.is_set("cacert") ? "cacert" : "cert") + "; use https://");
   }
   options_.endpoints_auto_sync_interval = duration("endpoints-auto-sync-interval");
   options_.discovery_srv_name = settings_.string("discovery-srv-name");
@@ -210,6 +218,19 @@ void Translator::user_token_key() {
   }
 }
 
+void Translator::doubt_prefix(const char* name, const std::string& prefix) {
+  if (!settings_.is_set(name) || !prefix.ends_with('*')) return;
+  warn(called(name) + " takes a prefix, not a pattern: \"" + prefix +
+       "\" matches only keys that contain the *; remove it");
+}
+
+void Translator::doubt_memory_size(const char* name) {
+  constexpr uint64_t kMinPlausibleBytes = 16384;
+  const uint64_t bytes = settings_.uint64(name);
+  if (!settings_.is_set(name) || bytes == 0 || bytes >= kMinPlausibleBytes) return;
+  warn(called(name) + " is only " + std::to_string(bytes) + " bytes; add a unit, such as MiB");
+}
+
 void Translator::mirrors() {
   Named seen;
   bool all = false;
@@ -218,6 +239,13 @@ void Translator::mirrors() {
     wrong("mirror", seen.add(called("mirror"), text, prefix));
     options_.mirror_prefixes.push_back(prefix);
     all = all || prefix.empty();
+    doubt_prefix("mirror", prefix);
+    const std::string& outer = options_.key_namespace;
+    // Keys below the namespace "/" may well begin with another slash.
+    if (outer.size() > 1 && prefix.starts_with(outer)) {
+      warn(called("mirror") + " is relative to " + called("namespace") + ", so \"" + prefix +
+           "\" mirrors \"" + outer + prefix + "\"");
+    }
   }
   if (all && options_.mirror_prefixes.size() > 1) {
     wrong("mirror", called("mirror") + ": * mirrors all keys and cannot be combined with prefixes");
@@ -226,6 +254,7 @@ void Translator::mirrors() {
   options_.mirror_borrow_for_watches = settings_.boolean("mirror-borrow-for-watches");
   options_.mirror_idle_timeout = duration("mirror-idle-timeout");
   options_.mirror_max_bytes = settings_.uint64("mirror-max-bytes");
+  doubt_memory_size("mirror-max-bytes");
   if (options_.mirror_max_bytes == 0) {
     options_.mirror_max_bytes = std::min(uint64_t{1} << 30, env::available_memory_bytes() / 2);
   }

@@ -94,6 +94,9 @@ class Translator {
   // A cluster that received tokens signed for another one could replay them there.
   void user_token_key();
   void mirrors();
+  // These warn of values that are valid, but probably mean something else to their author.
+  void doubt_prefix(const char* name, const std::string& prefix);
+  void doubt_memory_size(const char* name);
 
   void warn(std::string text) { options_.warnings.push_back(std::move(text)); }
   void wrong(std::string_view option, std::string text) { mistakes_.add(option, std::move(text)); }

@@ -13,7 +13,7 @@ PROGRAMS = [pathlib.Path(program) for program in sys.argv[2:]]
 
 
 def flags(text):
-    return re.findall(r"^  --([a-z0-9-]+)", text, flags=re.M)
+    return re.findall(r"^  --([a-z0-9-]+)", re.sub(r"(?s)\nMain flags:.*?\n\n", "\n", text), flags=re.MULTILINE)
 
 
 class Manuals(unittest.TestCase):

@@ -43,6 +43,12 @@ std::optional<CheckUrl> split_url(std::string_view text) {
   return is_url ? std::optional(url) : std::nullopt;
 }
 
+// Appends the scheme's default port unless the authority has one.
+std::string with_port(const std::string& authority, bool https) {
+  if (authority.find(':') != std::string::npos && !authority.ends_with(']')) return authority;
+  return authority + (https ? ":443" : ":80");
+}
+
 Status check_request_path(const config::Value& value) {
   const std::string& text = std::get<std::string>(value);
   const auto visible = [](char c) { return c > ' ' && c < '\x7f'; };
@@ -143,11 +149,7 @@ class CheckReader {
       return mistake("put the credentials in an Authorization header, not in the URL");
     }
     const bool https = word == "https" || url->scheme == "https:";
-    const bool has_port =
-        url->authority.find(':') != std::string::npos && !url->authority.ends_with(']');
-    const Result<net::Address> address = net::parse_address(url->authority + (has_port ? ""
-                                                                              : https  ? ":443"
-                                                                                       : ":80"));
+    const Result<net::Address> address = net::parse_address(with_port(url->authority, https));
     if (!address.ok()) return mistake(address.status().message());
     if (address->port == 0 || !check_host_field(address->host).ok()) {
       return mistake("the URL has an invalid host or port");

@@ -93,7 +93,7 @@ TEST(GoFlags, SpeakGosWordsAndEndWith2) {
     ASSERT_TRUE(std::holds_alternative<Exit>(loaded));
     EXPECT_EQ(exit_of(loaded).code, 2);
     EXPECT_TRUE(exit_of(loaded).to_stderr);
-    EXPECT_THAT(exit_of(loaded).text, HasSubstr("Usage:\n  prog [flags]\n"));
+    EXPECT_THAT(exit_of(loaded).text, HasSubstr("\nRun 'prog --help' for usage.\n"));
   }
 }
 
@@ -107,12 +107,12 @@ TEST(GoFlags, PrintHelpOnStandardOutput) {
   }
 }
 
-TEST(GoFlags, PrintTheShortUsageWhereThereIsOne) {
-  Schema schema = schema_for_test();
-  schema.usage = "Usage: prog\n";
-  EXPECT_EQ(exit_of(load(schema, {{"--nope"}, {}})).text,
-            "flag provided but not defined: -nope\nUsage: prog\n");
-  EXPECT_THAT(exit_of(load(schema, {{"-h"}, {}})).text, HasSubstr("--uint32"));
+TEST(GoFlags, SuggestAFlagOnlyIfOneIsNear) {
+  EXPECT_EQ(exit_of(go({"--duraton"})).text,
+            "flag provided but not defined: -duraton\nDid you mean --duration?\n"
+            "Run 'prog --help' for usage.\n");
+  EXPECT_EQ(exit_of(go({"--nope"})).text,
+            "flag provided but not defined: -nope\nRun 'prog --help' for usage.\n");
 }
 
 TEST(GoFlags, AFlagWithAnOptionalValueTakesNoNextWord) {
@@ -174,7 +174,7 @@ TEST(CobraFlags, SpeakPflagsWordsAndEndWith1) {
     ASSERT_TRUE(std::holds_alternative<Exit>(loaded));
     EXPECT_EQ(exit_of(loaded).code, 1);
     EXPECT_TRUE(exit_of(loaded).to_stderr);
-    EXPECT_THAT(exit_of(loaded).text, HasSubstr("Usage:\n"));
+    EXPECT_THAT(exit_of(loaded).text, HasSubstr("\nRun 'prog --help' for usage.\n"));
   }
 }
 

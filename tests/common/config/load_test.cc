@@ -256,7 +256,8 @@ TEST_F(Load, AFailureHasTheWarningsBesideIt) {
   const Loaded loaded = load(schema_, {{flag_}, {}});
   const Exit& exit = std::get<Exit>(loaded);
   EXPECT_EQ(exit.text, path_ + ":2: int: invalid value \"many\": parse error\n");
-  EXPECT_THAT(exit.warnings, ElementsAre(path_ + ":1: nmae: unknown key, ignored"));
+  EXPECT_THAT(exit.warnings,
+              ElementsAre(path_ + ":1: nmae: unknown key, ignored; did you mean name?"));
 }
 
 TEST_F(Load, ACheckFindsAllMistakes) {

@@ -24,7 +24,7 @@ TEST(Refusals, EndWithEtcdsCodeAndText) {
     EXPECT_THAT(first_line(exit), StartsWith(line.text));
     EXPECT_THAT(exit.text, EndsWith("\n"));
     if (line.code == 2) {
-      EXPECT_THAT(exit.text, HasSubstr("\nUsage:\n"));
+      EXPECT_THAT(exit.text, EndsWith("\nRun 'gatehouse-member --help' for usage.\n"));
     } else {
       EXPECT_EQ(exit.text, first_line(exit) + "\n");  // the reason alone
     }
@@ -69,7 +69,7 @@ TEST(Refusals, AreReportedAsALogLineOrAsTheyAre) {
   testing::internal::CaptureStderr();
   EXPECT_EQ(report(ending({"--xyz"})), 2);
   EXPECT_THAT(testing::internal::GetCapturedStderr(),
-              StartsWith("flag provided but not defined: -xyz\nUsage:\n"));
+              StartsWith("flag provided but not defined: -xyz\nRun 'gatehouse-member --help'"));
 
   testing::internal::CaptureStdout();
   EXPECT_EQ(report(ending({"--version"})), 0);

@@ -515,11 +515,11 @@ TEST(Options, UnknownFlagsEndAsEtcdEnds) {
   const config::Exit plain = ending({"-xyz"});
   EXPECT_EQ(plain.code, 2);
   EXPECT_THAT(plain.text, StartsWith("flag provided but not defined: -xyz\n"));
-  EXPECT_THAT(plain.text, HasSubstr("Usage:\n  gatehouse-proxy [flags]\n"));
+  EXPECT_THAT(plain.text, HasSubstr("Run 'gatehouse-proxy --help' for usage.\n"));
   const config::Exit cobra = ending(etcd({"--xyz"}));
   EXPECT_EQ(cobra.code, 1);
   EXPECT_THAT(cobra.text, StartsWith("Error: unknown flag: --xyz\n"));
-  EXPECT_THAT(cobra.text, HasSubstr("Usage:\n  gatehouse-proxy grpc-proxy start [flags]\n"));
+  EXPECT_THAT(cobra.text, HasSubstr("Run 'gatehouse-proxy grpc-proxy start --help' for usage.\n"));
   EXPECT_EQ(failure({"serve"}), "\"serve\" is not a valid flag");
 }
 

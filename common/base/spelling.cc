@@ -1,0 +1,63 @@
+#include "common/base/spelling.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "common/base/ascii.h"
+
+namespace gatehouse {
+namespace {
+
+std::string without_case_and_separators(std::string_view name) {
+  std::string letters = ascii::lower(name);
+  std::erase_if(letters, [](char c) { return c == '-' || c == '_'; });
+  return letters;
+}
+
+// Two swapped letters count as one.
+size_t typos_between(const std::string& a, const std::string& b) {
+  const size_t distance = edit_distance(a, b);
+  return distance == 2 && std::ranges::is_permutation(a, b) ? 1 : distance;
+}
+
+}  // namespace
+
+size_t edit_distance(std::string_view a, std::string_view b) {
+  std::vector<size_t> row(b.size() + 1);
+  for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
+  for (size_t i = 1; i <= a.size(); ++i) {
+    size_t diagonal = row[0];
+    row[0] = i;
+    for (size_t j = 1; j <= b.size(); ++j) {
+      const size_t above = row[j];
+      row[j] = std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
+      diagonal = above;
+    }
+  }
+  return row[b.size()];
+}
+
+std::string nearest_name(std::string_view word, std::span<const std::string> names) {
+  constexpr size_t kMinPartLetters = 4;
+  constexpr size_t kMaxWordBytes = 128;  // bounds the time that a file of long keys can take
+  if (word.size() > kMaxWordBytes) return "";
+  const std::string letters = without_case_and_separators(word);
+  std::string closest;
+  std::string containing;
+  // Two edits turn most short words into some name.
+  const size_t tolerated = letters.size() < 6 ? 1 : 2;
+  size_t least = tolerated + 1;
+  for (const std::string& name : names) {
+    const std::string other = without_case_and_separators(name);
+    const size_t distance = typos_between(letters, other);
+    if (distance < least) {
+      least = distance;
+      closest = name;
+    }
+    const bool contains = other.starts_with(letters) || other.ends_with(letters);
+    if (contains && (containing.empty() || name.size() < containing.size())) containing = name;
+  }
+  return closest.empty() && letters.size() >= kMinPartLetters ? containing : closest;
+}
+
+}  // namespace gatehouse
