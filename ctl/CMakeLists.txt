@@ -22,6 +22,7 @@ gatehouse_library(ctl
           commands/autopilot.cc doctor/doctor.cc doctor/metrics_page.cc doctor/sides.cc doctor/survey.cc doctor/exposure.cc
           cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc commands/service_cluster.cc
           commands/service_guard.cc commands/service_support.cc offline/own_log.cc doctor/services.cc doctor/trust.cc
+          commands/single_members.cc
   CATCHING_SOURCES offline/migrate_directory.cc
   DEPS common_base common_tls etcd_client etcd_usage_report proto_etcd
   PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode

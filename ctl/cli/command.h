@@ -47,6 +47,8 @@ struct Command {
   Heading heading = Heading::kUtility;         // of the root's commands
   // Keeps abbreviations of older commands, such as `ch` for `check`, unambiguous.
   bool full_name_only = false;
+  // Further words are ignored, as by etcdctl, but get a warning. -1: no word is ignored.
+  int words_used = -1;
 };
 
 // From the root to a command; never empty.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "common/base/spelling.h"
 #include "ctl/cli/help.h"
 #include "ctl/cli/invocation.h"
 
@@ -52,21 +53,6 @@ std::optional<size_t> first_word(const CommandPath& path, std::span<const std::s
   return std::nullopt;
 }
 
-size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<size_t> row(b.size() + 1);
-  for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
-  for (size_t i = 1; i <= a.size(); ++i) {
-    size_t diagonal = row[0];
-    row[0] = i;
-    for (size_t j = 1; j <= b.size(); ++j) {
-      const size_t above = row[j];
-      row[j] = std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
-      diagonal = above;
-    }
-  }
-  return row[b.size()];
-}
-
 int report(const Exit& exit, const CommandPath& path, const std::string& program) {
   std::fflush(stdout);
   if (!exit.message.empty()) std::fprintf(stderr, "Error: %s\n", exit.message.c_str());
@@ -75,6 +61,20 @@ int report(const Exit& exit, const CommandPath& path, const std::string& program
 }
 
 Exit usage_error(std::string message) { return {kExitError, std::move(message), true}; }
+
+// For a misspelled flag, the right name helps more than the list of all flags.
+Exit flag_error(const Status& status, const FlagValues& values, const std::string& called) {
+  const std::string& message = status.message();
+  if (!message.starts_with("unknown ")) return usage_error(message);
+  std::string word = message.substr(message.rfind(" -") + 1);
+  word = word.substr(0, word.find('='));
+  std::vector<std::string> names;
+  for (const Flag* flag : values.all()) names.emplace_back(flag->name);
+  const std::string nearest = word.size() > 2 ? nearest_name(word, names) : "";
+  if (nearest.empty()) return usage_error(message);
+  return {kExitError,
+          message + "\nDid you mean --" + nearest + "?\nRun '" + called + " --help' for usage."};
+}
 
 Exit check_words(const Command& command, const std::vector<std::string>& words,
                  const std::string& called) {
@@ -99,6 +99,23 @@ Exit check_required(const FlagValues& values) {
   }
   if (missing.empty()) return {};
   return usage_error("required flag(s) " + missing + " not set");
+}
+
+// Arguments that etcdctl accepts without a word, although they do not do what they seem to.
+void warn_of_likely_mistakes(const Invocation& in) {
+  const int used = in.path.back()->words_used;
+  if (used >= 0 && in.words.size() > static_cast<size_t>(used)) {
+    const bool takes_endpoints = used == 0;
+    warn_user(std::string("extra arguments are ignored; ") +
+              (takes_endpoints ? "give addresses in --endpoints" : "quote text that has spaces"));
+  }
+  if (!in.flags.given("prefix")) return;
+  const auto is_pattern = [](const std::string& word) { return word.ends_with('*'); };
+  const bool has_pattern =
+      in.flags.find("prefix")->kind == FlagKind::kBool
+          ? in.flags.boolean("prefix") && std::ranges::any_of(in.words, is_pattern)
+          : is_pattern(in.flags.printed("prefix"));
+  if (has_pattern) warn_user("a prefix is not a pattern, so its * matches only a * in a key");
 }
 
 }  // namespace
@@ -150,10 +167,8 @@ int run_program(const Command& root, const std::string& program,
   const Command& command = *found.path.back();
   FlagValues values(flags_of(found.path));
   ParsedWords parsed;
-  if (command.commands.empty() || found.path.size() > 1) {
-    const Status status = parse_words(found.arguments, values, parsed);
-    if (!status.ok()) return report(usage_error(status.message()), found.path, program);
-  } else {  // the program itself: a word is a command that there is not, whatever flags follow
+  if (!command.commands.empty() && found.path.size() == 1) {
+    // The program itself: a word is a command that there is not, whatever flags follow.
     const std::optional<size_t> word = first_word(found.path, found.arguments);
     if (word) {
       const std::string text = unknown_command(root, program, found.arguments[*word]);
@@ -161,8 +176,9 @@ int run_program(const Command& root, const std::string& program,
                    program.c_str());
       return kExitError;
     }
-    const Status status = parse_words(found.arguments, values, parsed);
-    if (!status.ok()) return report(usage_error(status.message()), found.path, program);
+  }
+  if (const Status status = parse_words(found.arguments, values, parsed); !status.ok()) {
+    return report(flag_error(status, values, called_as(found.path, program)), found.path, program);
   }
   if (parsed.help || command.run == nullptr) {
     std::fputs(help_text(found.path, program).c_str(), stdout);
@@ -173,7 +189,9 @@ int run_program(const Command& root, const std::string& program,
   if (!exit.ok()) return report(exit, found.path, program);
   Invocation invocation(program, found.path, std::move(values), std::move(parsed));
   exit = invocation.read_environment();
-  if (exit.ok()) exit = command.run(invocation);
+  if (!exit.ok()) return report(exit, found.path, program);
+  warn_of_likely_mistakes(invocation);
+  exit = command.run(invocation);
   return report(exit, found.path, program);
 }
 

@@ -54,6 +54,16 @@ std::string command_lines(const std::vector<const Command*>& commands) {
   return lines;
 }
 
+std::string main_flags(const Command& root) {
+  constexpr std::array<std::string_view, 6> kNames = {"endpoints", "cacert", "cert",
+                                                      "key",       "user",   "write-out"};
+  std::vector<const Flag*> flags;
+  for (const Flag& flag : root.shared_flags) {
+    if (std::ranges::count(kNames, flag.name) > 0) flags.push_back(&flag);
+  }
+  return "\nMain flags:\n" + flag_lines(flags);
+}
+
 std::string grouped_commands(const Command& root) {
   std::string text;
   for (const Heading heading : {Heading::kKeyValue, Heading::kMaintenance, Heading::kConcurrency,
@@ -112,7 +122,7 @@ std::string usage_text(const CommandPath& path, const std::string& program) {
     text += "  " + called + " [command]\n";
   }
   if (!command.examples.empty()) text += "\nExamples:\n" + std::string(command.examples);
-  if (path.size() == 1) return text + grouped_commands(command);
+  if (path.size() == 1) return text + main_flags(command) + grouped_commands(command);
   if (!command.commands.empty()) {
     std::vector<const Command*> commands;
     for (const Command& below : command.commands) commands.push_back(&below);

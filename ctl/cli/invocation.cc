@@ -112,14 +112,14 @@ Exit Invocation::read_environment() {
     const char* value = std::getenv(variable.c_str());
     if (value == nullptr || *value == '\0') continue;
     if (flags.given(flag.name)) {
-      log_variable("fatal",
-                   "conflicting environment variable is shadowed by corresponding command-line "
-                   "flag (either unset environment variable or disable flag))",
-                   variable);
-      return {kExitError};
+      return {kExitError, "conflicting environment variable: both " + variable + " and --" +
+                              std::string(flag.name) + " are set; omit the flag, or unset " +
+                              variable};
     }
     // What cannot be read leaves the initial value, as it does with etcdctl.
-    (void)flags.set(flag, value).ok();
+    if (const Status status = flags.set(flag, value); !status.ok()) {
+      warn_user(variable + " is ignored: " + status.message());
+    }
     flags_from_environment_.push_back(flag.name);
   }
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -179,7 +179,10 @@ Exit Invocation::user_options(ClientOptions& options) const {
   if (!options.token.empty()) return {};
   const std::string& user = flags.text("user");
   const std::string& password = flags.text("password");
-  if (user.empty()) return {};
+  if (user.empty()) {
+    if (on_command_line("password")) warn_user("--password has no effect without --user");
+    return {};
+  }
   if (!password.empty()) {
     options.user =
         user.substr(0, user.find(':') == std::string::npos ? user.size() : user.find(':'));

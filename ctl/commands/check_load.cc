@@ -15,6 +15,7 @@
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/kv.h"
+#include "ctl/commands/single_members.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -95,6 +96,7 @@ Exit clean_up(Invocation& in) {
     CTL_RETURN_IF_ERROR(client.status());
     pb::DefragmentResponse defragmented;
     CTL_RETURN_IF_ERROR((*client)->call(rpc::kDefragment, {}, &defragmented, Wait::kForever));
+    warn_if_proxy(in, endpoint);
   }
   return {};
 }
@@ -226,6 +228,7 @@ Exit run_check_datascale(Invocation& in) {
   const std::string endpoint = in.client().options().endpoints.front();
   const Result<double> before = process_memory(endpoint, in.client().options().tls);
   CTL_RETURN_IF_ERROR(before.status());
+  warn_if_proxy(in, endpoint);
   in.out.line("Start data scale check for work load [" + std::to_string(load.keys) +
               " key-value pairs, " + std::to_string(kValueBytes) + " bytes per key-value, " +
               std::to_string(load.clients) + " concurrent clients].");

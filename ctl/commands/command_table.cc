@@ -59,7 +59,12 @@ const Command& command_table() {
   static const Command kRoot = [] {
     Command root{
         .name = "gatehousectl",
-        .summary = "Command-line client and administration tool for Gatehouse and etcd clusters."};
+        .summary = "Command-line client and administration tool for Gatehouse and etcd clusters.",
+        .examples =
+            "  gatehousectl --endpoints 10.0.0.1:2379 put greeting hello\n"
+            "  gatehousectl --endpoints 10.0.0.1:2379 get --prefix /config/\n"
+            "  gatehousectl --endpoints https://10.0.0.1:2379 --cacert ca.crt --user root "
+            "doctor\n"};
     root.shared_flags = global_flags();
     append(root.commands, key_value_commands(), Heading::kKeyValue);
     append(root.commands, {changes_command(), export_command(), import_command()},

@@ -10,6 +10,7 @@
 #include "ctl/client/member_list.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
+#include "ctl/commands/single_members.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::ctl {
@@ -190,14 +191,8 @@ Exit chosen_endpoints(Invocation& in, std::vector<std::string>& endpoints) {
     read.message = "failed to fetch endpoints from etcd cluster member list: " + read.message;
     return read;
   }
+  CTL_RETURN_IF_FAILED(check_client_urls(in, members));
   for (const pb::Member& member : members.members()) {
-    for (const std::string& url : member.clienturls()) {
-      if (std::ranges::count(endpoints, url) == 0) continue;
-      return {kExitError,
-              "--cluster cannot reach each member, because the member list gives " + url +
-                  " for several of them, as a proxy does; pass a member's own address in "
-                  "--endpoints, and check that each has its own --advertise-client-urls"};
-    }
     endpoints.insert(endpoints.end(), member.clienturls().begin(), member.clienturls().end());
   }
   return {};
@@ -215,6 +210,7 @@ Exit run_endpoint_status(Invocation& in) {
     const Status status =
         client.ok() ? (*client)->call(rpc::kStatus, {}, &item.status) : client.status();
     if (status.ok()) {
+      if (!in.flags.boolean("cluster")) warn_if_proxy(in, endpoint);
       list.push_back(std::move(item));
       continue;
     }
@@ -303,6 +299,7 @@ Exit run_endpoint_hashkv(Invocation& in) {
     const Status status =
         client.ok() ? (*client)->call(rpc::kHashKV, request, &response) : client.status();
     if (status.ok()) {
+      if (!in.flags.boolean("cluster")) warn_if_proxy(in, endpoint);
       list.emplace_back(endpoint, std::move(response));
       continue;
     }

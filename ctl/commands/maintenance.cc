@@ -8,6 +8,7 @@
 #include "ctl/client/member_list.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
+#include "ctl/commands/single_members.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -104,6 +105,7 @@ Exit run_defrag(Invocation& in) {
     if (status.ok()) {
       in.out.line("Finished defragmenting etcd member[" + endpoint + "]. took " + took);
       in.out.flush();
+      if (!in.flags.boolean("cluster")) warn_if_proxy(in, endpoint);
       continue;
     }
     all = false;
@@ -126,6 +128,7 @@ Exit run_move_leader(Invocation& in) {
     CTL_RETURN_IF_ERROR(client.status());
     pb::StatusResponse status;
     CTL_RETURN_IF_ERROR((*client)->call(rpc::kStatus, {}, &status));
+    warn_if_proxy(in, endpoint);
     const uint64_t member = status.header().member_id();
     if (status.leader() != member) continue;
     pb::MoveLeaderResponse response;

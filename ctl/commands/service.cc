@@ -22,6 +22,31 @@ std::string service_id(const JsonValue& service) {
   return service["instance"].text() + '.' + service["service"].text();
 }
 
+// The URL or path of an HTTP check. `argument` is what follows the first colon of `check`.
+std::string http_target(const std::string& check, const std::string& argument) {
+  if (argument.starts_with("//")) return check;
+  return argument.empty() ? "/" : argument;
+}
+
+// Warns of flags that do not affect the check as they seem to.
+void warn_of_check_flags(const FlagValues& flags) {
+  const std::string& check = flags.text("check");
+  const std::string_view grpc = "grpc:";
+  // Many servers ignore the service's name, and so the check of another port would pass.
+  if (check.starts_with(grpc) && check.find_first_of("0123456789/", grpc.size()) == grpc.size()) {
+    warn_user(
+        "--check grpc: takes the name of a gRPC service; give an address in --check-address "
+        "and --check-port");
+  }
+  if (check != "none") return;
+  for (const Flag* flag : flags.all()) {
+    const std::string name(flag->name);
+    const bool of_check = name.starts_with("check-") || name == "interval" || name == "timeout" ||
+                          name == "rise" || name == "fall";
+    if (of_check && flags.given(name)) warn_user("--" + name + " has no effect with --check none");
+  }
+}
+
 // Flags go as the texts that they are: the proxy has the rules and the defaults.
 Exit service_entry(const Invocation& in, std::string& json) {
   codec::JsonWriter entry;
@@ -44,6 +69,7 @@ Exit service_entry(const Invocation& in, std::string& json) {
     }
     entry.end_object();
   }
+  warn_of_check_flags(in.flags);
   const std::string& given = in.flags.text("check");
   if (given == "none") {
     json = entry.field("check", given).end_object().take();
@@ -54,8 +80,7 @@ Exit service_entry(const Invocation& in, std::string& json) {
   const std::string argument = colon == std::string::npos ? "" : given.substr(colon + 1);
   entry.key("check").begin_object();
   if (kind == "http" || kind == "https") {
-    const bool url = argument.starts_with("//");
-    entry.field(kind, url ? given : argument.empty() ? "/" : argument);
+    entry.field(kind, http_target(given, argument));
   } else if (kind == "grpc" || (kind == "ttl" && !argument.empty())) {
     entry.field(kind, argument);
   } else if (given != "tcp") {

@@ -24,7 +24,8 @@ Command member_commands() {
                       "is a learner.",
            .flags = {{"consistency", kString, "l",
                       "read consistency: linearizable (l) or serializable (s)"}},
-           .run = run_member_list},
+           .run = run_member_list,
+           .words_used = 0},
           {.name = "promote",
            .arguments = "<memberID>",
            .summary = "Promotes a learner to a voting member",
@@ -50,10 +51,12 @@ Command endpoint_commands() {
           {.name = "hashkv",
            .summary = "Prints a hash of each endpoint's key-value history",
            .flags = {{"rev", kInt, "0", "last revision to hash (0 means the latest)"}},
-           .run = run_endpoint_hashkv},
+           .run = run_endpoint_hashkv,
+           .words_used = 0},
           {.name = "health",
            .summary = "Checks that each endpoint serves a linearizable read and has no alarms",
-           .run = run_endpoint_health},
+           .run = run_endpoint_health,
+           .words_used = 0},
           {.name = "status",
            .summary = "Prints each endpoint's status",
            .details =
@@ -61,7 +64,8 @@ Command endpoint_commands() {
                "the database, size in use, percentage not in use, quota, is leader, is learner, "
                "raft term, raft index, raft applied index, errors, downgrade target, "
                "downgrade enabled.",
-           .run = run_endpoint_status},
+           .run = run_endpoint_status,
+           .words_used = 0},
       }};
 }
 
@@ -182,7 +186,8 @@ std::vector<Command> maintenance_commands() {
                  {"data-dir", kString, "",
                   "defragment this stopped member's data directory instead"},
                  lock_flag()},
-       .run = run_defrag},
+       .run = run_defrag,
+       .words_used = 0},
       downgrade_commands(),
       endpoint_commands(),
       {.name = "hashkv",

@@ -13,6 +13,7 @@
 #include "ctl/client/member_list.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
+#include "ctl/commands/single_members.h"
 #include "ctl/doctor/consistency.h"
 #include "ctl/doctor/metrics_page.h"
 #include "ctl/offline/data_directory.h"
@@ -57,6 +58,7 @@ class ClusterCheck {
   Exit run() {
     pb::MemberListResponse members;
     CTL_RETURN_IF_FAILED(read_members(in_.client(), true, members));
+    CTL_RETURN_IF_FAILED(check_client_urls(in_, members));
     for (const pb::Member& member : members.members()) ask(member);
     if (!states_.empty()) {
       look_at_versions();

@@ -9,6 +9,8 @@ import time
 
 # Ours says why, too.
 REASON = re.compile(r"(?<=context deadline exceeded): [^()\"\n]*(?:\([^()\"]*\))?")
+# Ours warns of these, where the stock tool says nothing. tests/e2e/mistakes_test.py checks the warnings.
+OWN_WARNING = re.compile(r"Warning: (extra arguments are ignored|ETCDCTL_\w+ is ignored|member \w+ has not started|--password has no)")
 DURATION = re.compile(r"(?<![0-9A-Za-z.])(?:[0-9.]+(?:h|ms|µs|ns|m|s))+(?![0-9A-Za-z])")
 
 
@@ -138,7 +140,9 @@ class Side:
 
     def errors(self, text):
         text = re.split(r"^Usage:$", text, maxsplit=1, flags=re.M)
-        lines = [line for line in text[0].splitlines() if not line.startswith(("{", "stty:"))
+        # The stock tool reports a conflict as a log line, and ours as an error.
+        said = re.sub(r"(?m)^.*conflicting environment variable.*?(ETCDCTL_\w+).*$", r"<conflict with \1>", text[0])
+        lines = [line for line in said.splitlines() if not line.startswith(("{", "stty:")) and not OWN_WARNING.match(line)
                  and not re.match(r"\d{4}-\d\d-\d\dT", line)]
         if lines and lines[0].startswith("ETCDCTL_"):  # --debug: the rest is what Go's gRPC says of itself
             lines = [line for line in lines if line.startswith("ETCDCTL_")]

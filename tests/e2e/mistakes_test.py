@@ -1,0 +1,217 @@
+#!/usr/bin/env tests/python
+"""A natural mistake in a flag, a file or a command works as meant or names its cause.    mistakes_test.py [--proxy PROGRAM] [TEST]"""
+
+import json
+import re
+import shlex
+
+from tests.e2e import support
+from tests.lib import certificates, cluster
+from tests.lib.cluster import GATEHOUSECTL, OURS, EtcdCluster, command, wait_for
+
+
+def member_program():
+    return cluster.server_binary(OURS)
+
+
+def tool(server, *words):
+    return cluster.try_ctl(server, *words, program=GATEHOUSECTL)
+
+
+class Files(support.Case):
+    def file(self, text):
+        path = self.scratch() / "settings.yml"
+        path.write_text(text)
+        return path
+
+    def page_warnings(self, proxy):
+        return json.loads(cluster.http_get(proxy.port, "/debug/declarations")[1])["warnings"]
+
+    def test_a_key_with_underscores_and_capitals_applies(self):
+        members, tls = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS)), certificates.make(self.scratch())
+        file = self.file(f"cert_file: {tls.cert}\nKEY_FILE: {tls.key}\nTrusted_CA_File: {tls.ca}\n")
+        url = f"https://{self.proxy(members.endpoints, f'--config-file={file}').endpoint}"
+        cluster.ctl(url, "--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key, "put", "a", "1", program=GATEHOUSECTL)
+        self.assertNotEqual(tool(url, "--cacert", tls.ca, "--command-timeout=1s", "get", "a").returncode, 0)
+
+    def test_ignored_settings_show_in_the_log_on_the_page_and_in_a_check(self):
+        members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
+        self.assertEqual(self.page_warnings(self.proxy(members.endpoints)), [])
+        file = self.file("namespce: /team/\nhealth-check-interval: 5\nlog-level: info\nlog_level: debug\nconnect-timeout: 3000000000\n")
+        expected = [f"{file}:1: namespce: unknown key, ignored; did you mean namespace?",
+                    f"{file}:4: log_level: unknown key, ignored; did you mean log-level?",
+                    f"{file}:2: health-check-interval: 5 needs a unit (such as 5s), ignored"]
+        proxy = self.proxy(members.endpoints, f"--config-file={file}")
+        self.assertEqual(self.page_warnings(proxy), expected)
+        for warning in expected:
+            self.assert_logs(proxy, warning)
+        effective = json.loads(self.assert_logs(proxy, "starting gatehouse-proxy"))
+        self.assertEqual([effective[name] for name in ("health-check-interval", "connect-timeout", "log-level")], ["2s", "3s", "info"])
+
+        checked = command(support.PROXY, "--config-file", file, "--check-config")
+        self.assertEqual((checked.returncode, checked.stdout.splitlines()), (1, [text.partition(", ignored")[0] for text in expected]))
+        self.assertIn("did you mean namespace?", checked.stderr)
+
+        self.file("log-levle: debug\n").replace(file)
+        self.assert_logs(proxy, "log-levle: unknown key, ignored; did you mean log-level?")
+
+    def test_a_route_follows_the_same_rules(self):
+        file = self.file("routes:\n- {name: a, listen_addr: '127.0.0.1:0', endpoints: 'a:1', connect_timeout: 5, outage-wait: 0}\n")
+        self.assertEqual(command(support.PROXY, "--config-file", file, "--check-config")[:2],
+                         (1, f"{file}:2: routes[0].connect-timeout: 5 needs a unit (such as 5s)\n"))
+
+    def test_a_member_reads_its_file_as_etcd_does_and_says_so(self):
+        checked = command(member_program(), "--check-config", "--config-file", self.file("grpc-keepalive-interval: 30\n"))
+        self.assertEqual(checked.returncode, 0)
+        self.assertIn("30 needs a unit (such as 30s); as in etcd, it now means nanoseconds", checked.stderr)
+        checked = command(member_program(), "--check-config", "--config-file", self.file("data_dir: /dev/null\ntrusted-ca-file: ca\n"))
+        self.assertEqual((checked.returncode, checked.stdout.count("unknown key\n"), checked.stdout.count("\n")), (1, 2, 2))
+        self.assertIn("did you mean data-dir?", checked.stderr)
+        self.assertIn("did you mean client-transport-security.trusted-ca-file?", checked.stderr)
+
+
+class Flags(support.Case):
+    def assert_warns(self, program, cases):
+        for line, warning in cases:
+            with self.subTest(line):
+                words = shlex.split(line)
+                variables = [words.pop(0)] if words[0][0].isupper() else []
+                checked = command("env", *variables, program, *words, "--check-config")
+                self.assertEqual(checked.returncode, 0, checked)
+                self.assertIn(warning, checked.stderr)
+
+    def test_the_proxy_warns_of_values_that_mean_something_else(self):
+        self.assert_warns(support.PROXY, (
+            ("--mirror /config/*", "--mirror takes a prefix, not a pattern"),
+            ("--namespace /team/*", "--namespace takes a prefix, not a pattern"),
+            ("--dns-prefix /skydns/*", "--dns-prefix takes a prefix, not a pattern"),
+            ("--namespace /team/ --mirror /team/a/", 'mirrors "/team//team/a/"'),
+            ("--mirror /a/ --mirror /b/", "--mirror is given more than once"),
+            ("--namespace --threads=1", "takes the flag --threads as its value"),
+            ("--mirror=true", "--mirror is not a switch"),
+            ("--audit-log=false", "--audit-log is not a switch"),
+            ("--data-dir=~/proxy", "--data-dir begins with ~"),
+            ("--namespace=${TEAM}", "variables are not expanded"),
+            ("--mirror-max-bytes=512", "--mirror-max-bytes is only 512 bytes"),
+            ("--response-memory-bytes=64", "--response-memory-bytes is only 64 bytes"),
+            ("--cors=", "--cors is empty, which allows all"),
+            ("--host-whitelist=", "--host-whitelist is empty, which allows all"),
+            (f"--endpoints=http://a:1 --cacert={certificates.make(self.scratch()).ca}", "http://a:1 is reached without TLS"),
+            ("GATEHOUSE_PROXY_NAMESPCE=/a/", "did you mean GATEHOUSE_PROXY_NAMESPACE?"),
+            ("GATEHOUSE_PROXY_NAMESPACE=/a/ grpc-proxy start", "GATEHOUSE_PROXY_NAMESPACE is ignored")))
+
+    def test_the_member_warns_of_values_that_mean_something_else(self):
+        self.assert_warns(member_program(), (
+            ("--auto-compaction-mode=revision --auto-compaction-retention=1h", "retains 3600000000000 revisions"),
+            ("--quota-backend-bytes=8", "--quota-backend-bytes is only 8 bytes"),
+            ("--auth-token=simple,ttl=1h", "--auth-token=simple ignores its options"),
+            ("--trusted-ca-file=ca.crt", "--trusted-ca-file has no effect"),
+            ("--peer-client-cert-auth", "peers are not asked for certificates"),
+            ("--cors=http://a:1 --cors=http://b:1", "--cors is given more than once"),
+            ("--backup-to=~/backups", "--backup-to begins with ~")))
+
+    def test_right_values_get_no_warning(self):
+        for words in ([support.PROXY, "--mirror=*", "--mirror-max-bytes=512MiB", "--namespace=/team/", "--user=a:${b"],
+                      [support.PROXY, "grpc-proxy", "start", "--mirror=/a/", "--mirror=/b/"],
+                      [member_program(), "--name=a", "--data-dir=a", "--auto-compaction-mode=revision", "--auto-compaction-retention=9"]):
+            self.assertEqual(command(*words, "--check-config"), (0, "the configuration is right\n", ""))
+
+    def test_a_mistyped_flag_gets_three_lines_with_the_nearest(self):
+        for words, code, nearest in (([support.PROXY, "--endpoint=a:1"], 2, "endpoints"),
+                                     ([support.PROXY, "--trusted_ca_file", "a"], 2, "trusted-ca-file"),
+                                     ([support.PROXY, "--listen", "a:1"], 2, "listen-addr"),
+                                     ([support.PROXY, "grpc-proxy", "start", "--mirorr=a"], 1, "mirror"),
+                                     ([support.PROXY, "gateway", "start", "-endpoints=a:1"], 1, "endpoints"),
+                                     ([member_program(), "--nmae=a"], 2, "name"),
+                                     ([GATEHOUSECTL, "get", "a", "--prefx"], 1, "prefix"),
+                                     ([GATEHOUSECTL, "get", "a", "-endpoints=a:1"], 1, "endpoints"),
+                                     ([GATEHOUSECTL, "--ca-cert=a", "get", "a"], 1, "cacert")):
+            with self.subTest(words):
+                done = command(*words)
+                lines = done.stderr.splitlines()
+                self.assertEqual((done.returncode, len(lines), lines[1]), (code, 3, f"Did you mean --{nearest}?"))
+
+    def test_help_begins_with_examples_that_parse_and_the_main_flags(self):
+        directory = self.scratch()
+        tls = certificates.make(directory)
+        files = {"ca.crt": tls.ca, "proxy.crt": tls.cert, "proxy.key": tls.key, "proxy.yml": "/dev/null", "etcd.conf.yml": "/dev/null"}
+        for program, without_effect in ((member_program(), "--check-config"), (support.PROXY, "--check-config"), (GATEHOUSECTL, "--help")):
+            sections = command(program, "--help").stdout.split("\n\n")
+            self.assertEqual([text.partition("\n")[0] for text in sections[1:4]], ["Usage:", "Examples:", "Main flags:"])
+            examples = re.findall(r"(?m)^  gatehouse\S+ (.*)", sections[2].replace("\\\n", ""))
+            self.assertEqual(len(examples), 3)
+            for example in examples:
+                done = command(program, *(files.get(word, word) for word in example.split()), without_effect)
+                self.assertEqual(done.returncode, 0, done)
+
+
+class Commands(support.Case):
+    def test_arguments_that_mean_something_else_get_a_warning(self):
+        members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
+        for line, warning in (("put a hello world", "quote text that has spaces"), ("get a b c", "extra arguments are ignored"),
+                              ("endpoint health 127.0.0.1:1", "give addresses in --endpoints"),
+                              ("defrag 127.0.0.1:1", "give addresses in --endpoints"),
+                              ("del --prefix /a/*", "a prefix is not a pattern"),
+                              ("get a --password=b", "--password has no effect without --user")):
+            done = tool(members[0], *line.split())
+            self.assertEqual(done.returncode, 0, done)
+            self.assertIn(warning, done.stderr)
+        for line in ("put a* b*", "get a b", "del --prefix /a/", "endpoint status", "endpoint hashkv --cluster", "defrag"):
+            self.assertEqual(tool(members[0], *line.split())[::2], (0, ""), line)
+
+        proxy = self.proxy(members.endpoints, f"--data-dir={self.scratch()}")
+        for flags, warning in (("--check=grpc:50051", "give an address in --check-address"),
+                               ("--check=none --check-port=1", "--check-port has no effect")):
+            done = command(GATEHOUSECTL, "service", "add", "a", f"--proxy={proxy.endpoint}", f"--port={proxy.port}", *flags.split())
+            self.assertEqual(done.returncode, 0, done)
+            self.assertIn(warning, done.stderr)
+
+    def test_trouble_with_a_variable_is_a_sentence(self):
+        members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
+        get = [GATEHOUSECTL, f"--endpoints={members.endpoint}", "get", "a"]
+        done = command("env", f"ETCDCTL_ENDPOINTS={members.endpoint}", *get)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"\AError: conflicting environment variable: .* unset ETCDCTL_ENDPOINTS\n\Z")
+        done = command("env", "ETCDCTL_COMMAND_TIMEOUT=30", *get)
+        self.assertEqual(done.returncode, 0)
+        self.assertRegex(done.stderr, r"\AWarning: ETCDCTL_COMMAND_TIMEOUT is ignored: .*missing unit")
+
+    def test_commands_for_one_member_say_that_they_reached_a_proxy(self):
+        members = self.enterContext(EtcdCluster(3, self.scratch(), kind=OURS))
+        proxy = self.proxy(members.endpoints)
+        for line in ("endpoint status", "endpoint hashkv", "defrag", f"move-leader {members.id_of(members.leader())}"):
+            self.assertIn(f"{proxy.endpoint} is a proxy", tool(proxy, *line.split()).stderr, line)
+        for line in ("endpoint health", "endpoint status --cluster"):
+            self.assertEqual(tool(proxy, *line.split())[::2], (0, ""), line)
+
+        address = f"127.0.0.1:{cluster.free_port()}"
+        self.serving(support.PROXY, "--endpoints", ",".join(members.endpoints), "--listen-addr", address)
+        done = tool(address, "migrate", "check")
+        self.assertEqual((done.returncode, done.stdout), (1, ""))
+        self.assertIn("pass a member's own address in --endpoints", done.stderr)
+
+    def test_a_dead_member_does_not_hide_behind_another_ones_address(self):
+        members = self.enterContext(EtcdCluster(3, self.scratch(), kind=OURS))
+        moved, other = members.followers()
+        # Like a member that advertises localhost, when the tool runs on the host of another one.
+        alias = other.client_url.replace("127.0.0.1", "localhost")
+        moved.stop()
+        moved.argv[moved.argv.index("--advertise-client-urls") + 1] = alias
+        moved.start()
+        wait_for(lambda: alias in tool(other, "member", "list").stdout, "the new client URL")
+        moved.kill()
+        for line in ("endpoint health --cluster", "endpoint status --cluster", "defrag --cluster", "migrate check"):
+            done = tool(other, *line.split())
+            self.assertEqual((done.returncode, done.stdout), (1, ""), line)
+            self.assertIn(f"answers at {alias}", done.stderr)
+
+    def test_a_member_that_has_not_started_is_named(self):
+        members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
+        cluster.ctl(members[0], "member", "add", "late", "--learner", f"--peer-urls=http://127.0.0.1:{cluster.free_port()}")
+        done = tool(members[0], "endpoint", "health", "--cluster")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertIn("has not started, and is left out", done.stderr)
+
+
+if __name__ == "__main__":
+    support.main()
