@@ -8,7 +8,7 @@ selection_test.py fails if a source directory has no row, a pattern matches noth
 SMOKE = "e2e/tutorial e2e/metrics cluster/failover conformance/member-grpc-etcd-3.7 sim/replay"
 REQUEST_PATH = "clients/*-brief sim/seeds"
 MEMORY = "e2e/client_memory e2e/heavy_requests e2e/large_responses"
-FLAGS = "compatibility/flags e2e/references e2e/in_place e2e/option_logs e2e/secrets packages/manuals"
+FLAGS = "compatibility/flags e2e/references e2e/in_place e2e/mistakes e2e/option_logs e2e/secrets packages/manuals"
 ROUTES = "compatibility/routes e2e/route_tables e2e/strangers e2e/debug_pages"
 HTTP = f"{REQUEST_PATH} e2e/bad_input e2e/port_limits e2e/strangers e2e/goaway e2e/broken_responses test_port_corpus"
 REST = "conformance/rest-1 conformance/member-rest-* e2e/rest_* e2e/watch_get e2e/watch_resume"
@@ -16,7 +16,7 @@ STORE = "conformance/member-grpc-* conformance/member-random-* conformance/odd-v
 FILES = "crash/files crash/kill-short cluster/released cluster/salvage conformance/old-data sim/raft-seeds"
 CLUSTER = "sim/*seeds sim/*replay cluster/failover cluster/mixed cluster/snapshot crash/cluster-five"
 SERVICES = "e2e/local_services e2e/lost_services e2e/service_checks e2e/fleet e2e/host_trouble"
-TOOL = "ctl/differential-member e2e/tutorial"
+TOOL = "ctl/differential-member e2e/mistakes e2e/tutorial"
 BUILD = f"{SMOKE} hardening version readme runner/tools"
 
 ROWS = {
@@ -27,7 +27,7 @@ ROWS = {
     "cmake": BUILD,
     "dashboards": "dashboards/*",
     "docs": "pages messages version e2e/references",
-    "examples": "readme version e2e/tutorial",
+    "examples": "readme version e2e/tutorial e2e/quickstart",
     "packaging": "e2e/setup* e2e/references e2e/confined e2e/socket_activation packages/manuals hardening version",
     "proto": f"{STORE} {REST} compatibility/routes cluster/released",
 
