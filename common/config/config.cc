@@ -188,9 +188,9 @@ class Loader {
     settings_.ignored_.push_back(text);
     warn(text);
   }
-  void tolerate(const std::string& mistake, const std::string& nearest = "") {
+  void tolerate(const std::string& mistake, const std::string& outcome) {
     tolerated_.push_back({"", mistake});
-    warn_misspelled(mistake + ", ignored" + suggestion(nearest));
+    warn_misspelled(mistake + ", " + outcome);
   }
   void wrong(size_t i, std::string text) { mistakes_.push_back({option(i).name, std::move(text)}); }
 
@@ -273,10 +273,10 @@ class Loader {
         warn_misspelled(unknown.place +
                         ": unknown key, ignored; this setting is available only as a flag");
       } else {
-        tolerate(unknown.place + ": unknown key", unknown.nearest);
+        tolerate(unknown.place + ": unknown key", "ignored" + suggestion(unknown.nearest));
       }
     }
-    for (const std::string& text : content->ignored) tolerate(text);
+    for (const auto& [text, outcome] : content->tolerated) tolerate(text, outcome);
     std::move(content->mistakes.begin(), content->mistakes.end(), std::back_inserter(mistakes_));
     take(*content, path, "", given);
     items_ = std::move(content->items);

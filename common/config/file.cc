@@ -172,15 +172,27 @@ class Reader {
       std::string hyphenated = key;
       std::ranges::replace(hyphenated, '_', '-');
       // If a file has both spellings, the one with underscores stays unknown.
-      if (!schema_.etcd_file_rules && !written.contains(hyphenated) && is_known(hyphenated)) {
-        key = hyphenated;
-      }
+      const bool respelled = hyphenated != key && !schema_.etcd_file_rules &&
+                             !written.contains(hyphenated) && is_known(hyphenated);
+      if (respelled) key = hyphenated;
+      const size_t earlier_mistakes = content_.mistakes.size();
       if (seen.insert(key).second) {
         read_entry(pair.first, pair.second, key);
       } else {
         wrong(pair.first, key, "given twice");
       }
+      if (respelled && schema_.unknown_keys == Schema::UnknownKeys::kWarn && prefix_.empty()) {
+        tolerate_mistakes_after(earlier_mistakes);
+      }
     }
+  }
+
+  // Earlier releases ignored a key with underscores, so its value must not prevent a start.
+  void tolerate_mistakes_after(size_t count) {
+    for (size_t i = count; i < content_.mistakes.size(); ++i) {
+      content_.tolerated.push_back({std::move(content_.mistakes[i].text)});
+    }
+    content_.mistakes.resize(count);
   }
 
   void read_entry(const YAML::Node& name, const YAML::Node& node, const std::string& key) {
@@ -224,8 +236,8 @@ class Reader {
       for (const UnknownKey& unknown : content.unknown) {
         content_.mistakes.push_back({"", unknown.place + ": unknown key"});
       }
-      content_.ignored.insert(content_.ignored.end(), content.ignored.begin(),
-                              content.ignored.end());
+      content_.tolerated.insert(content_.tolerated.end(), content.tolerated.begin(),
+                                content.tolerated.end());
       content_.items.push_back(std::move(content));
     }
   }
@@ -251,8 +263,14 @@ class Reader {
       const std::string& number = node.Scalar();
       const std::string text =
           place(name, key) + ": " + number + " needs a unit (such as " + number + "s)";
-      if (!schema_.etcd_file_rules) return content_.ignored.push_back(text);
-      content_.warnings.push_back(text + "; as in etcd, it now means nanoseconds");
+      if (schema_.etcd_file_rules) {
+        content_.warnings.push_back(text + "; as in etcd, it now means nanoseconds");
+      } else if (option.default_text == "0") {
+        // That default would turn a limit such as max-stale off.
+        content_.tolerated.push_back({text, "taken as nanoseconds"});
+      } else {
+        return content_.tolerated.push_back({text});
+      }
     }
     content_.values[index] = FileValue{*std::move(value), name.Mark().line + 1};
   }

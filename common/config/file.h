@@ -30,8 +30,12 @@ struct FileContent {
   // Values that cannot be taken, and what else is wrong: all of it, in the order of the file.
   std::vector<Mistake> mistakes;
   std::vector<std::string> warnings;
-  // Values that are left out although the program starts: "<file>:<line>: <key>: <why>".
-  std::vector<std::string> ignored;
+  // Mistakes that do not prevent a start.
+  struct Tolerated {
+    std::string text;  // "<file>:<line>: <key>: <why>"
+    std::string outcome = "ignored";
+  };
+  std::vector<Tolerated> tolerated;
 };
 
 // What an item of `schema.items` is read by: its own options, then those of the program that it may

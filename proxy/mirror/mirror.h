@@ -186,7 +186,7 @@ class Mirror {
   void set_fresh(int64_t ms) { fresh_ms_.store(ms, std::memory_order_release); }
   void set_saved_without_auth(bool open) { saved_without_auth_.store(open); }
   void set_rested(uint64_t ms) { rested_ms_.store(ms, std::memory_order_relaxed); }
-  void set_identity(const etcd::ResponseHeader& header);
+  void set_identity(const etcd::ResponseHeader& header);  // also from other loops
   void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }

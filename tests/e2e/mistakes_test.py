@@ -60,6 +60,14 @@ class Files(support.Case):
         self.assertEqual(command(support.PROXY, "--config-file", file, "--check-config")[:2],
                          (1, f"{file}:2: routes[0].connect-timeout: 5 needs a unit (such as 5s)\n"))
 
+    def test_a_file_that_started_the_previous_release_still_starts_and_keeps_its_limits(self):
+        file = self.file("max-stale: 1\nlog_level: loud\n")
+        proxy = self.proxy([f"127.0.0.1:{cluster.free_port()}"], f"--config-file={file}")
+        self.assertEqual(json.loads(self.assert_logs(proxy, "starting gatehouse-proxy"))["max-stale"], "1ns")
+        unit, level = self.page_warnings(proxy)
+        self.assertIn("max-stale: 1 needs a unit (such as 1s), taken as nanoseconds", unit)
+        self.assertRegex(level, 'log-level: invalid value "loud".*, ignored')
+
     def test_a_member_reads_its_file_as_etcd_does_and_says_so(self):
         checked = command(member_program(), "--check-config", "--config-file", self.file("grpc-keepalive-interval: 30\n"))
         self.assertEqual(checked.returncode, 0)
