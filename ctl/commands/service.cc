@@ -149,11 +149,12 @@ Exit report_change(Invocation& in, const JsonValue& changed, const char* done) {
 
 // Without a name on the command line, the change is for the whole host.
 Exit send_change(Invocation& in, LocalProxy& proxy, const char* method, std::string_view part,
-                 std::string_view reason, JsonValue& changed) {
+                 std::string_view reason, JsonValue& changed,
+                 std::chrono::nanoseconds longer = {}) {
   std::string path = "/local/host" + std::string(part);
   if (!in.words.empty()) CTL_RETURN_IF_FAILED(service_path(in, proxy, part, path));
   add_parameter(path, "reason", reason);
-  return proxy.send({.method = method, .path = path}, changed);
+  return proxy.send({.method = method, .path = path}, changed, longer);
 }
 
 Exit change_service(Invocation& in, const char* method, std::string_view part, const char* done,
@@ -277,8 +278,14 @@ void wait_for_caches(const std::vector<JsonValue>& instances) {
 Exit send_drain(Invocation& in, LocalProxy& proxy, uint64_t min_healthy, JsonValue& changed) {
   std::string part = "/drain";
   if (in.flags.boolean("until-restart")) add_parameter(part, "until", "restart");
-  if (min_healthy > 0) add_parameter(part, "min-healthy", std::to_string(min_healthy));
-  return send_change(in, proxy, "PUT", part, in.flags.text("reason"), changed);
+  std::chrono::nanoseconds guard_time{};
+  if (min_healthy > 0) {
+    // The proxy makes three calls. It gives up first, so that no drain follows a reported failure.
+    guard_time = 3 * proxy.options().command_timeout;
+    add_parameter(part, "min-healthy", std::to_string(min_healthy));
+    add_parameter(part, "timeout", format_duration(guard_time));
+  }
+  return send_change(in, proxy, "PUT", part, in.flags.text("reason"), changed, guard_time);
 }
 
 Exit wait_for_drain(const Invocation& in, LocalProxy& proxy, const JsonValue& changed) {

@@ -48,24 +48,26 @@ std::vector<std::string> LocalProxy::rejected_declarations() {
   return errors;
 }
 
-Exit LocalProxy::send(httpio::OneRequest::Content request, JsonValue& answer) {
+Exit LocalProxy::send(httpio::OneRequest::Content request, JsonValue& answer,
+                      std::chrono::nanoseconds longer) {
   const Result<std::unique_ptr<Client>> client = Client::connect(options_);
   if (!client.ok()) return failed(client.status(), kExitBadConnection);
   const std::string token = (*client)->token();
   if (!token.empty()) request.headers.add("authorization", token);
-  return ask(request, answer);
+  return ask(request, answer, longer);
 }
 
-Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answer) {
+Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answer,
+                     std::chrono::nanoseconds longer) {
   const std::string& proxy = options_.endpoints.front();
   const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
   Result<httpio::Response> response =
-      http_ask(proxy, options_.tls, request, options_.command_timeout);
+      http_ask(proxy, options_.tls, request, options_.command_timeout + longer);
   // A proxy that signs tokens for certificates needs a moment to learn of a change to the users.
   while (response.ok() && response->status != 200 && std::chrono::steady_clock::now() < deadline &&
          response->body.find(etcd::errors::kOldAuthRevision.text) != std::string::npos) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    response = http_ask(proxy, options_.tls, request, options_.command_timeout);
+    response = http_ask(proxy, options_.tls, request, options_.command_timeout + longer);
   }
   if (!response.ok()) return failed(response.status().with_context("--proxy"), kExitBadConnection);
   const Result<JsonValue> parsed = JsonValue::parse_object(response->body);

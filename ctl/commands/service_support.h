@@ -1,6 +1,7 @@
 // What the service commands share: requests to the proxy of this host, and the output of its JSON.
 #pragma once
 
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,13 +24,16 @@ class LocalProxy {
   Exit list(JsonValue& page);
   // The errors in its files of services and templates. Empty if the proxy does not report them.
   std::vector<std::string> rejected_declarations();
-  // Logs in, if there is a user, and sends the request with the token.
-  Exit send(httpio::OneRequest::Content request, JsonValue& answer);
+  // Logs in, if there is a user, and sends the request with the token. The proxy may take
+  // `longer` than --command-timeout to answer.
+  Exit send(httpio::OneRequest::Content request, JsonValue& answer,
+            std::chrono::nanoseconds longer = {});
   // Whether an answer has come from a copy that has lost contact with the members.
   bool saw_stale_list() const { return warned_of_age_; }
 
  private:
-  Exit ask(const httpio::OneRequest::Content& request, JsonValue& answer);
+  Exit ask(const httpio::OneRequest::Content& request, JsonValue& answer,
+           std::chrono::nanoseconds longer = {});
 
   ClientOptions options_;
   bool warned_of_age_ = false;

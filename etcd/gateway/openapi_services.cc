@@ -167,12 +167,15 @@ void add_registration_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
   constexpr ApiParameter kReason{"reason", "string", "Shown in the lists of services."};
   constexpr ApiParameter kMinHealthy{"min-healthy", "integer",
                                      "Refuses the drain unless this many other instances remain."};
+  constexpr ApiParameter kTimeout{"timeout", "string",
+                                  "How long the members may take to confirm that. Default: 15s."};
   add("post", "/local/services", "AddService", "Adds or replaces a service of this host.", {});
   paths["/local/services"]["post"].body = json_content(declaration_schema(schemas));
   add("delete", "/local/services/{name}", "RemoveService",
       "Removes a service that was added at run time.", {kName, kInstance});
   add("put", "/local/services/{name}/drain", "DrainService",
-      "Deregisters a service until it is resumed.", {kName, kInstance, kReason, kMinHealthy});
+      "Deregisters a service until it is resumed.",
+      {kName, kInstance, kReason, kMinHealthy, kTimeout});
   add("delete", "/local/services/{name}/drain", "ResumeService", "Resumes a drained service.",
       {kName, kInstance});
   add("put", "/local/services/{name}/pass", "PassCheck", "Reports that a TTL check passes.",
@@ -182,6 +185,7 @@ void add_registration_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
   add("put", "/local/host/drain", "DrainHost", "Deregisters all services, including future ones.",
       {kReason,
        kMinHealthy,
+       kTimeout,
        {"until", "string", "With restart, the drain ends when the proxy next starts."}});
   add("delete", "/local/host/drain", "ResumeHost",
       "Resumes the services that were not drained by name.", {});

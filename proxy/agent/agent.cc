@@ -78,7 +78,8 @@ void Agent::declare(const Declared& declared) {
   if (templates_) templates_->declare(declared.templates);
 }
 
-void Agent::guard_drain(const std::string& id, uint64_t min_healthy, DrainGuard::Done done) {
+void Agent::guard_drain(const std::string& id, uint64_t min_healthy, uint64_t deadline_ms,
+                        DrainGuard::Done done) {
   if (!on_duty_) return done(unavailable("not drained: the proxy is starting or stopping"));
   std::vector<DrainGuard::Instance> leaving;
   for (const auto& [key, instance] : services_->instances()) {
@@ -90,12 +91,18 @@ void Agent::guard_drain(const std::string& id, uint64_t min_healthy, DrainGuard:
     if (instance.host.empty()) {
       return done(unavailable("not drained: the proxy does not know this host's address yet"));
     }
-    leaving.push_back({instance.key, checks.address(), services_->has_marker(instance.key)});
+    std::set<std::string> other_keys = {instance.keys.with_address, instance.keys.full};
+    other_keys.erase(instance.keys.plain);
+    leaving.push_back({instance.key, std::move(other_keys), instance.host, checks.address(),
+                       services_->has_marker(instance.key)});
   }
   if (leaving.empty()) return done(Status());
+  const uint64_t now = loop_.now_ms();
+  if (now >= deadline_ms)
+    return done(unavailable("not drained: the members did not answer in time"));
   std::erase_if(guards_, [](const DrainGuard& guard) { return guard.finished(); });
   guards_.emplace_back(loop_, members_, options_.services.prefix, std::move(leaving), min_healthy,
-                       [this, id, done = std::move(done)](const Status& status) {
+                       deadline_ms - now, [this, id, done = std::move(done)](const Status& status) {
                          // A failed transaction may have deleted the records all the same.
                          status.ok() ? services_->set_leaving(id, true) : services_->verify();
                          done(status);

@@ -58,7 +58,8 @@ class Agent {
   // Deletes the records of a service or of kWholeHost, if enough other instances remain. After a
   // success, they stay deleted until end_guard(), by when the drain should have been declared.
   // `done` may be called at once.
-  void guard_drain(const std::string& id, uint64_t min_healthy, DrainGuard::Done done);
+  void guard_drain(const std::string& id, uint64_t min_healthy, uint64_t deadline_ms,
+                   DrainGuard::Done done);
   void end_guard(const std::string& id);
   // Leaves the records and files in place for the next process, and returns what that needs.
   std::string hand_over();

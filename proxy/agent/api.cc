@@ -1,12 +1,13 @@
 #include "proxy/agent/api.h"
 
 #include <algorithm>
-#include <atomic>
+#include <chrono>
 #include <optional>
 #include <set>
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/duration.h"
 #include "common/base/prefix.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
@@ -41,6 +42,7 @@ struct Change {
   Heartbeat heartbeat;
   bool until_restart = false;
   uint64_t min_healthy = 0;
+  uint64_t timeout_ms = 15'000;  // for the members to pass that guard
 
   std::string id() const { return whole_host() ? kWholeHost : service.id(); }
   bool whole_host() const { return service.name.empty(); }
@@ -121,12 +123,21 @@ Result<Change> change_in_path(const ApiRoute& route, std::string_view name,
       const std::optional<uint64_t> count = ascii::parse_integer<uint64_t>(value);
       if (!count) return invalid_argument("min-healthy must be a number of instances");
       change.min_healthy = *count;
+    } else if (parameter == "timeout" && route.action == Change::Action::kDrain) {
+      const Result<std::chrono::nanoseconds> timeout = parse_duration(value);
+      if (!timeout.ok() || timeout->count() <= 0) {
+        return invalid_argument("timeout must be a duration, such as 15s");
+      }
+      change.timeout_ms = std::chrono::ceil<std::chrono::milliseconds>(*timeout).count();
     } else if (parameter == "reason" && route.takes_reason) {
       change.text = value.substr(0, kMaxReasonBytes);  // a long reason must not prevent the change
     } else {
       // Ignoring a misspelled "instance" would change another instance.
       return invalid_argument("unknown parameter " + std::string(parameter));
     }
+  }
+  if (seen.contains("timeout") && change.min_healthy == 0) {
+    return invalid_argument("timeout applies only with min-healthy");
   }
   if (change.whole_host()) return change;
   GATEHOUSE_RETURN_IF_ERROR(check_service_name(change.service.name).with_context("name"));
@@ -168,9 +179,6 @@ Result<Change> change_of(const http::RequestHead& head, const std::string& body,
       "/debug/services");
 }
 
-// Null once the client has gone. Other threads may only test for that.
-using Client = std::atomic<http::ServerStream*>;
-
 // An accepted request, on the catalog's executor.
 struct Job {
   void start() const {
@@ -178,7 +186,7 @@ struct Job {
     if (context.agent == nullptr) return answer(unavailable("not drained: there are no members"));
     context.agent->executor().post([job = *this] {
       job.context.agent->guard_drain(
-          job.change.id(), job.change.min_healthy, [job](const Status& status) {
+          job.change.id(), job.change.min_healthy, job.deadline_ms, [job](const Status& status) {
             job.context.catalog.executor().post([job, status] { job.on_guarded(status); });
           });
     });
@@ -186,8 +194,7 @@ struct Job {
 
   void on_guarded(const Status& status) const {
     if (!status.ok()) return answer(status);
-    // A client that has given up has reported the instance as not drained.
-    if (*client != nullptr) answer(change.apply(context.catalog));
+    answer(change.apply(context.catalog));
     context.agent->executor().post(
         [agent = context.agent, id = change.id()] { agent->end_guard(id); });
   }
@@ -206,19 +213,21 @@ struct Job {
     web::Answer answer{.body = json.end_object().take() + '\n'};
     if (!status.ok()) answer = gateway::error_answer(status);
     context.executor.post([client = client, answer = std::move(answer)] {
-      if (http::ServerStream* const stream = *client) web::send(*stream, answer, web::Cors::none());
+      if (*client != nullptr) web::send(**client, answer, web::Cors::none());
     });
   }
 
   Change change;
   ApiContext context;
-  std::shared_ptr<Client> client;
+  std::shared_ptr<http::ServerStream*> client;  // used on the stream's executor
+  uint64_t deadline_ms;
 };
 
 class ApiRequest final : public http::StreamHandler {
  public:
   ApiRequest(http::ServerStream& stream, const ApiContext& context)
-      : stream_(std::make_shared<Client>(&stream)),
+      : stream_(std::make_shared<http::ServerStream*>(&stream)),
+        started_ms_(context.executor.now_ms()),
         context_(context),
         caller_(stream, context.members, kAuthorizeTimeoutMs),
         grace_(context.executor, [this] {
@@ -258,7 +267,7 @@ class ApiRequest final : public http::StreamHandler {
   }
 
  private:
-  http::ServerStream& stream() { return *stream_->load(); }
+  http::ServerStream& stream() { return **stream_; }
   void refuse(const Status& why) {
     web::send(stream(), gateway::error_answer(why), web::Cors::none());
   }
@@ -318,7 +327,9 @@ class ApiRequest final : public http::StreamHandler {
 
   void apply() {
     grace_.cancel();
-    const auto run = [job = Job{change_, context_, stream_}] { job.start(); };
+    const auto run = [job = Job{change_, context_, stream_, started_ms_ + change_.timeout_ms}] {
+      job.start();
+    };
     // A script may have saved the service's declaration just before this request.
     const bool needs_files =
         change_.action == Change::Action::kDrain || change_.action == Change::Action::kResume;
@@ -327,7 +338,8 @@ class ApiRequest final : public http::StreamHandler {
     });
   }
 
-  const std::shared_ptr<Client> stream_;
+  const std::shared_ptr<http::ServerStream*> stream_;  // null once the client has gone
+  const uint64_t started_ms_;
   const ApiContext context_;
   std::string body_;
   Change change_;

@@ -10,7 +10,8 @@
 //   DELETE /local/host/drain                      resumes those that are not drained themselves
 //
 // ?instance=I selects an instance other than the host's default. A drain of the host with
-// ?until=restart is not stored. With ?min-healthy=N, a drain must first pass drain_guard.h.
+// ?until=restart is not stored. With ?min-healthy=N, a drain must first pass drain_guard.h,
+// within ?timeout=.
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key or, for

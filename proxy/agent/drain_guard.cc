@@ -6,22 +6,26 @@
 #include "common/base/check.h"
 #include "etcd/client/requests.h"
 #include "etcd/errors.h"
+#include "etcd/services/live_record.h"
 #include "proxy/agent/declarations/record.h"
 
 namespace gatehouse::agent {
 
 DrainGuard::DrainGuard(env::Executor& executor, rpc::CallTarget& members, std::string prefix,
-                       std::vector<Instance> leaving, uint64_t min_healthy, Done done)
+                       std::vector<Instance> leaving, uint64_t min_healthy, uint64_t timeout_ms,
+                       Done done)
     : keys_(std::move(prefix)),
       leaving_(std::move(leaving)),
       min_healthy_(min_healthy),
       done_(std::move(done)),
-      caller_(executor, members, /*timeout_ms=*/3000) {
+      caller_(executor, members, timeout_ms),
+      timer_(executor, [this] { fail(unavailable("no answer in time")); }) {
   CHECK(!leaving_.empty());
   for (const Instance& instance : leaving_) {
     directories_.insert(directory_of(instance.key));
     addresses_.insert(instance.address);
   }
+  timer_.arm(timeout_ms);
   read_services();
 }
 
@@ -44,12 +48,12 @@ void DrainGuard::on_services(const etcdserverpb::TxnResponse& services) {
   auto result = services.responses().begin();
   for (const std::string& directory : directories_) {
     const Status enough = add_service(directory, (result++)->response_range(), txn);
-    if (!enough.ok()) return done_(enough);
+    if (!enough.ok()) return finish(enough);
   }
   caller_.call(client::kTxn, txn, [this](const Status& status, const auto& response) {
     if (!status.ok()) return fail(status);
     // The condition fails only if another host has changed a record, so the attempts make progress.
-    response.succeeded() ? done_(Status()) : read_services();
+    response.succeeded() ? finish(Status()) : read_services();
   });
 }
 
@@ -61,19 +65,25 @@ Status DrainGuard::add_service(const std::string& directory,
     if (record.key().find('/', directory.size()) != std::string::npos) continue;  // another service
     const auto live = etcd::parse_live_record(record.value());
     if (!live || live->state != "healthy") continue;
-    if (!addresses_.contains(live->address)) {
-      if (others.size() < min_healthy_ && others.insert(live->address).second) {
+    // After a change of its declaration, an instance's own record has its former address.
+    const auto own = std::ranges::find_if(leaving_, [&record](const Instance& each) {
+      return each.key == record.key() || each.other_keys.contains(record.key());
+    });
+    if (own == leaving_.end()) {
+      if (!addresses_.contains(live->address) && others.size() < min_healthy_ &&
+          others.insert(live->address).second) {
         client::if_modified_at(txn, record.key(), record.mod_revision());
       }
       continue;
     }
-    const auto own = std::ranges::find(leaving_, record.key(), &Instance::key);
-    if (own == leaving_.end()) continue;
+    // With another host, it may be a clone's. If it is not, the drain deletes it afterward.
+    etcd::LiveRecord fields;
+    if (!etcd::read_live_record(record.value(), fields).ok() || fields.host != own->host) continue;
     // The lease spares a record that another host has claimed since it was read.
     etcdserverpb::TxnRequest& deletion = *txn.add_success()->mutable_request_txn();
-    client::if_on_lease(deletion, own->key, record.lease());
-    client::then_delete(deletion, own->key);
-    if (own->has_marker) client::then_delete(deletion, keys_.marker_key(own->key));
+    client::if_on_lease(deletion, record.key(), record.lease());
+    client::then_delete(deletion, record.key());
+    if (own->has_marker) client::then_delete(deletion, keys_.marker_key(record.key()));
   }
   if (others.size() >= min_healthy_) return Status();
   const std::string name = etcd::InstanceId::of_path(keys_.path(directory + "any", "")).service;
@@ -85,11 +95,17 @@ Status DrainGuard::add_service(const std::string& directory,
 
 void DrainGuard::fail(const Status& why) {
   if (etcd::errors::kTooManyOps.matches(why) || why.code() == StatusCode::kPermissionDenied) {
-    return done_({StatusCode::kUnimplemented,
-                  "not drained: min-healthy cannot be one transaction: " + why.message()});
+    return finish({StatusCode::kUnimplemented,
+                   "not drained: min-healthy cannot be one transaction: " + why.message()});
   }
-  done_(why.with_context(
+  finish(why.with_context(
       "not drained: the members did not confirm the drain, which --min-healthy needs"));
+}
+
+void DrainGuard::finish(const Status& status) {
+  timer_.cancel();
+  caller_.cancel();
+  done_(status);
 }
 
 }  // namespace gatehouse::agent

@@ -20,6 +20,8 @@ class DrainGuard {
  public:
   struct Instance {
     std::string key;
+    std::set<std::string> other_keys;  // that can only be its own
+    std::string host;
     std::string address;
     bool has_marker = false;
   };
@@ -30,7 +32,7 @@ class DrainGuard {
 
   // `leaving` is not empty. `done` is called once, from a later turn. The references outlive it.
   DrainGuard(env::Executor& executor, rpc::CallTarget& members, std::string prefix,
-             std::vector<Instance> leaving, uint64_t min_healthy, Done done);
+             std::vector<Instance> leaving, uint64_t min_healthy, uint64_t timeout_ms, Done done);
 
   bool finished() const { return !caller_.busy(); }
 
@@ -40,6 +42,7 @@ class DrainGuard {
   Status add_service(const std::string& directory, const etcdserverpb::RangeResponse& records,
                      etcdserverpb::TxnRequest& txn) const;
   void fail(const Status& why);
+  void finish(const Status& status);
 
   const etcd::ServiceKeys keys_;
   const std::vector<Instance> leaving_;
@@ -48,6 +51,7 @@ class DrainGuard {
   std::set<std::string> directories_;  // of their services
   std::set<std::string> addresses_;
   client::SerialCaller caller_;
+  env::Timer timer_;
 };
 
 }  // namespace gatehouse::agent

@@ -155,6 +155,29 @@ class OneHost(TroubleCase):
             for revision in range(first, json.loads(self.admin("get / -w json"))["header"]["revision"] + 1):
                 self.assertIn("/web/", self.admin(f"get --prefix /skydns/ --keys-only --rev={revision}"))
 
+    def test_the_guard_does_not_count_the_instances_own_former_record(self):
+        host = self.host([], "--services-address=127.0.0.1", f"--data-dir={self.scratch()}")
+        for change in (f"--port={cluster.free_port()}", "--address=127.0.0.2"):
+            self.assertEqual(self.service(host, "add", "web", "--port=80", "--check=none")[0], 0)
+            self.assertEqual(self.service(host, "resume", "web", "--wait")[0], 0)
+            self.assertEqual(self.service(host, "add", "web", f"--port={cluster.free_port()}", change, "--interval=1h")[0], 0)
+            self.assertIn("would have 0 healthy instances", self.service(host, "drain", "web", "--min-healthy=1")[2])
+            self.assertIn('"port":80', self.admin("get --prefix /skydns/"))
+
+    def test_no_guarded_drain_follows_its_reported_failure(self):
+        link = self.enterContext(Relay(self.member))
+        self.admin('put /skydns/local/cluster/web/other {"host":"10.1.2.3","port":80}')
+        host = self.proxy([link.endpoint], self.config(services=unchecked("web", instance="a")))
+        self.assertEqual(self.service(host, "resume", "web", "--wait")[0], 0)
+        link.request_delay_s = 1.5
+        code, _, error = self.service(host, "drain", "web", "--min-healthy=1", "--command-timeout=1s")
+        self.assertEqual(code, 1)
+        self.assertIn("not drained", error)
+        link.request_delay_s = 0
+        time.sleep(3)
+        self.assertFalse(self.fetch(host.port, "/debug/services")[1]["items"][0]["drained"])
+        wait_for(lambda: self.admin("get /skydns/local/cluster/web/a"), "the record")
+
     def test_the_guard_works_beyond_the_size_of_a_transaction(self):
         with contextlib.closing(etcd_grpc.Client(self.member)) as client:
             for number in range(200):
@@ -167,13 +190,14 @@ class OneHost(TroubleCase):
 
     def test_an_emptied_file_is_reported(self):
         directory = self.scratch()
-        (directory / "web.yaml").write_text(json.dumps({"services": unchecked("web", instance="a")}))
         host = self.proxy([self.member], f"--services-dir={directory}")
-        self.expect(web="healthy")
-        (directory / "web.yaml").write_text("")
-        self.expect()
-        for text in (self.service(host, "list")[2], host.log()):
-            self.assertIn("web.yaml is empty", text)
+        for rest in ("", "# generated\nservices:\n"):
+            (directory / "web.yaml").write_text(json.dumps({"services": unchecked("web", instance="a")}))
+            self.expect(web="healthy")
+            (directory / "web.yaml").write_text(rest)
+            self.expect()
+            for text in (self.service(host, "list")[2], host.log()):
+                self.assertIn("web.yaml is empty", text)
         (directory / "web.yaml").write_text("services: []")
         wait_for(lambda: self.service(host, "list")[2] == "", "the warning to end")
 

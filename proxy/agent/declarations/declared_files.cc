@@ -54,6 +54,15 @@ bool has_headers(const DeclaredFile::Entry& entry) {
                              [](const CheckOptions& check) { return !check.headers.empty(); });
 }
 
+// A command that fails leaves its redirected output empty, or with only its heading. An empty list
+// is deliberate, and the proxy's own file need not declare anything.
+bool looks_truncated(const std::string& text, const DeclaredFile& content, bool has_options,
+                     bool had_entries) {
+  if (trim(text).empty()) return had_entries || !has_options;
+  return had_entries && !has_options && content.entries.empty() && content.templates.empty() &&
+         content.mistakes.empty() && text.find("[]") == std::string::npos;
+}
+
 // Of all files together: their services, and what two of them have in common.
 class Union {
  public:
@@ -253,9 +262,8 @@ void DeclaredFiles::read(const std::string& path, File& file) {
                     : "a changed services file is invalid; keeping its previous declarations",
               {"error", mistake});
   }
-  // A command that fails leaves its redirected output empty. The proxy's own file may always be so.
   file.warning.clear();
-  if (bytes.ok() && trim(bytes->bytes).empty() && !(has_options && first)) {
+  if (bytes.ok() && looks_truncated(bytes->bytes, content, has_options, /*had_entries=*/!first)) {
     file.warning =
         path + " is empty, so any services and templates that it declared are removed; " +
         "write generated files under another name, and rename them when they are complete";

@@ -77,6 +77,7 @@ void LocalServices::update() {
     if (changed && (!host.empty() || instance.host.empty())) {
       instance.host = host;
       instance.keys = instance_keys(plain_key, service, host);
+      instance.plain_status = status_key(instance, plain_key);
       if (instance.used_keys.insert(plain_key).second) instance.key = plain_key;
       // After an upgrade, the adopted lease shows which name the previous process used.
       for (const std::string& key : {instance.keys.full, instance.keys.with_address}) {

@@ -24,20 +24,20 @@ bool wants_plain_key(const LocalInstance& instance, const Facts& facts) {
          instance.key != instance.keys.full;
 }
 
-const Finding* at_plain_key(const LocalInstance& instance, const Facts& facts, bool marker) {
-  const auto found = std::ranges::find_if(facts.findings, [&](const Finding& each) {
-    return each.key == instance.keys.plain && each.marker == marker;
+// A holder that is failing or drained keeps its name, which would otherwise hide its status.
+bool has_listed_rival(const LocalInstance& instance, const Facts& facts) {
+  return std::ranges::any_of(facts.findings, [&](const Finding& each) {
+    return !each.marker && (each.key == instance.keys.plain || each.key == instance.plain_status);
   });
-  return found == facts.findings.end() ? nullptr : &*found;
 }
 
 // The name of an instance that other hosts keep is not free, although it has no record.
 const Finding* kept_rival(const LocalInstance& instance, const Facts& facts) {
-  const Finding* const marker = at_plain_key(instance, facts, /*marker=*/true);
-  const bool holds = instance.service.keep_s != 0 && marker != nullptr &&
-                     !marker->record.host.empty() && marker->record.host != instance.host &&
-                     marker->process != Finding::Process::kSilent;
-  return holds ? marker : nullptr;
+  const auto found = std::ranges::find_if(facts.findings, [&](const Finding& each) {
+    return each.marker && each.key == instance.keys.plain && !each.record.host.empty() &&
+           each.record.host != instance.host && each.process != Finding::Process::kSilent;
+  });
+  return instance.service.keep_s == 0 || found == facts.findings.end() ? nullptr : &*found;
 }
 
 std::string key_beside(const LocalInstance& instance, const Facts::Rival& rival) {
@@ -53,11 +53,12 @@ std::string key_beside(const LocalInstance& instance, const Facts::Rival& rival)
 bool is_stale_marker(const LocalInstance& instance, const Facts& facts, const Finding& marker,
                      bool registered) {
   if (marker.record.host != instance.host || marker.record.keep_s == 0) return false;
-  if (!possible_keys(instance).contains(marker.key)) {
-    return marker.record.port == instance.service.port;
+  const bool keeps = instance.service.keep_s != 0;
+  const bool ends = is_down(facts.state) || facts.state == State::kStopping;
+  if (possible_keys(instance).contains(marker.key)) {
+    return ends || (registered && (marker.key != instance.key || !keeps));
   }
-  if (is_down(facts.state) || facts.state == State::kStopping) return true;
-  return registered && (marker.key != instance.key || instance.service.keep_s == 0);
+  return marker.record.port == instance.service.port && (ends || keeps);
 }
 
 // Only its exact value or its lease proves that a record is ours to delete. Another one that leads
@@ -83,8 +84,8 @@ void add_leftover_record(const LocalInstance& instance, const Facts& facts, cons
 void add_registration(const LocalInstance& instance, const Facts& facts, const std::string& value,
                       std::vector<Step>& steps) {
   const bool keeps = instance.service.keep_s != 0;
-  const bool name_in_doubt = keeps || wants_plain_key(instance, facts);
-  if (name_in_doubt && !facts.surveyed && !facts.claimed) return;
+  const bool displaced = wants_plain_key(instance, facts);
+  if ((keeps || displaced) && !facts.surveyed && !facts.claimed) return;  // its name is in doubt
   steps.push_back({Kind::kPutRecord, instance.key, value});
   steps.push_back({Kind::kDeleteStatus, instance.key});
   // The marker follows the record, whose key may turn out to belong to another host.
@@ -93,11 +94,8 @@ void add_registration(const LocalInstance& instance, const Facts& facts, const s
   }
 
   const Finding* const rival = kept_rival(instance, facts);
-  if (rival != nullptr && rival->process == Finding::Process::kUnprobed &&
-      wants_plain_key(instance, facts) &&
-      at_plain_key(instance, facts, /*marker=*/false) == nullptr) {
-    steps.push_back({Kind::kProbe, instance.keys.plain});
-  }
+  if (!displaced || rival == nullptr || has_listed_rival(instance, facts)) return;
+  if (rival->process == Finding::Process::kUnprobed) steps.push_back({Kind::kProbe, rival->key});
 }
 
 }  // namespace
@@ -117,8 +115,9 @@ std::vector<Read> reads_for(const LocalInstance& instance, const Facts& facts) {
     if (down && instance.inherits) reads.push_back({key, /*markers=*/false, Repeat::kNever});
   }
   if (displaced) reads.push_back({instance.keys.plain, /*markers=*/false, Repeat::kAtAudits});
+  if (displaced) reads.push_back({instance.plain_status, /*markers=*/false, Repeat::kAtAudits});
   const std::string& directory = instance.keys.directory;
-  if (keeps) reads.push_back({directory, /*markers=*/true, Repeat::kNever});
+  reads.push_back({directory, /*markers=*/true, Repeat::kNever, /*essential=*/keeps});
   if (facts.state == State::kDrained && facts.restarted) {
     const std::string& scope = facts.drained_domain.empty() ? directory : facts.drained_domain;
     reads.push_back({scope, /*markers=*/false, Repeat::kAtAudits});
@@ -132,8 +131,7 @@ std::string choose_key(const LocalInstance& instance, const Facts& facts) {
     if (facts.rival) return key_beside(instance, *facts.rival);
     return kept != nullptr && !facts.claimed ? key_beside(instance, {kept->record}) : instance.key;
   }
-  const bool free = facts.surveyed && kept == nullptr &&
-                    at_plain_key(instance, facts, /*marker=*/false) == nullptr;
+  const bool free = facts.surveyed && kept == nullptr && !has_listed_rival(instance, facts);
   return free && wants_plain_key(instance, facts) ? instance.keys.plain : instance.key;
 }
 

@@ -10,8 +10,8 @@
 //   stopping    as it is     as it is                    as it is     markers are deleted
 //
 // An instance has its *plain* name unless another host holds that. It then adds its address to the
-// name, and takes the plain one once it is healthy and that is free. If only the hosts' short names
-// are the same, it uses its full name, and keeps it.
+// name, until it is healthy and the holder is neither listed nor kept. If only the hosts' short
+// names are the same, it uses its full name, and keeps it.
 #pragma once
 
 #include <cstdint>
@@ -32,6 +32,7 @@ struct LocalInstance {
   Declaration service;
   std::string host;  // its address; empty until this host's is known
   InstanceKeys keys;
+  std::string plain_status;         // the key of the status record for the plain name
   std::string key;                  // in use
   std::set<std::string> used_keys;  // by this process; always includes `key` and the plain one
   bool inherits = true;  // this process has not registered it, so an earlier one's record may serve
@@ -48,7 +49,7 @@ struct Read {
   enum class Repeat : uint8_t { kNever, kAfterReconnect, kAtAudits };
 
   std::string key;                 // or a directory, with a trailing slash
-  bool markers;                    // otherwise live records
+  bool markers;                    // otherwise the keys themselves
   Repeat repeat = Repeat::kNever;  // when its result is no longer trusted
   bool essential = true;           // false: not worth a call of its own if the role denies a batch
 };

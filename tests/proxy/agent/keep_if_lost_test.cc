@@ -105,7 +105,7 @@ class KeepIfLost : public ::testing::Test {
     host_->take_over(inherited);
     declare();
   }
-  void declare() { host_->declare({web_}, drained_ ? Drains{{"a.web", ""}} : Drains()); }
+  void declare() { host_->declare({web_}, drained_ ? Drains{{web_.id(), ""}} : Drains()); }
   void set_drained(bool drained) {
     drained_ = drained;
     declare();
@@ -342,6 +342,27 @@ TEST_F(KeepIfLost, ARenamedInstanceLeavesNothingUnderItsFormerName) {
     web_.instance = "b";
     start_host();
   });
+}
+
+TEST_F(KeepIfLost, ADrainHoldsAfterARenameThatAlsoRemovedTheField) {
+  expect_late_reader_to_drop([this] {
+    web_.instance = "b";
+    web_.keep_s = 0;
+    start_host();
+    sim_.advance(2 * kTtlMs);
+    set_drained(true);
+  });
+}
+
+TEST_F(KeepIfLost, ADrainedHolderKeepsItsNameAndStaysListed) {
+  const auto clone = start_clone();
+  pass(1000);
+  set_drained(true);
+  pass(4 * kTtlMs);
+  EXPECT_FALSE(registered());
+  set_drained(false);
+  pass(5000);
+  EXPECT_NE(cluster_.keys()[kKey].find("10.0.0.1"), std::string::npos);
 }
 
 TEST_F(KeepIfLost, AServiceThatWasRemovedDuringACrashStaysNoLongerThanItsTime) {

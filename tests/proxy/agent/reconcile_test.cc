@@ -30,6 +30,7 @@ std::string value_of(uint32_t keep_s) { return record_value(web(keep_s), kHere);
 LocalInstance instance_of(const Declared& declared) {
   LocalInstance instance{.service = web(declared.keep_s), .host = kHere};
   instance.keys = instance_keys("/web/a", instance.service, kHere);
+  instance.plain_status = "-status/web/a";
   instance.key = "/web/" + declared.name;
   instance.used_keys = {"/web/a", instance.key};
   if (!declared.former_name.empty()) instance.used_keys.insert("/web/" + declared.former_name);
@@ -215,6 +216,10 @@ TEST(Reconcile, ChoosesTheName) {
        {.name = kDisplaced},
        {.state = healthy, .findings = {record("/web/a", kThere)}},
        kDisplaced},
+      {"the holder is failing or drained",
+       {.name = kDisplaced},
+       {.state = healthy, .findings = {{.key = "-status/web/a"}}},
+       kDisplaced},
       {"the holder is kept",
        {60, kDisplaced},
        {.state = healthy, .findings = {marker("/web/a", kThere, Process::kResponds)}},
@@ -239,8 +244,8 @@ TEST(Reconcile, RepeatsNoReadForAnInstanceThatHasItsName) {
     return text;
   };
   EXPECT_EQ(repeated({60}), "");
-  EXPECT_EQ(repeated({.name = kDisplaced}), "/web/a ");
-  EXPECT_EQ(repeated({60, kDisplaced}), "/web/a# /web/a ");
+  EXPECT_EQ(repeated({.name = kDisplaced}), "/web/a -status/web/a ");
+  EXPECT_EQ(repeated({60, kDisplaced}), "/web/a# /web/a -status/web/a ");
 }
 
 }  // namespace

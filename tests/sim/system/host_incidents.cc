@@ -250,7 +250,11 @@ class HostFaults {
         const auto record = answer_.find(each.port());
         return each.name == host.name && record != answer_.end() && record->second == host.name;
       };
-      if (host.should_serve() && std::ranges::none_of(hosts_, has_the_name)) {
+      const auto may_hold_it = [&](const ApplicationHost& each) {
+        return each.name == host.name && !each.gone && !each.should_serve();
+      };
+      if (host.should_serve() && std::ranges::none_of(hosts_, has_the_name) &&
+          std::ranges::none_of(hosts_, may_hold_it)) {
         return "the name " + host.name + " does not lead to " + host.proxy.name();
       }
     }
