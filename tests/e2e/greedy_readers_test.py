@@ -8,6 +8,7 @@ import functools
 import hashlib
 import random
 import struct
+import time
 
 import grpc
 
@@ -63,6 +64,12 @@ class GreedyReaders(AuthCase):
     def assert_pairs(self, records, expected):
         self.assertTrue(pairs(map(Kv, records)) == expected, "the pairs differ")  # too large for a diff
 
+    def rewrite(self, member, pairs):
+        """A member checks its readers every 20 to 100 ms. That suits a real quota, so a tiny one needs a slower writer."""
+        for key, value in pairs:
+            self.compact(member, self.kv.put(key, value).revision)
+            time.sleep(0.03)
+
     def test_no_member_builds_the_result_of_a_transaction(self):
         members = self.start_members([100_000] * 100, count=3)
         PausedCall(self, members[0], TXN, put("written", "v") + LIST_IN_TXN * 64)
@@ -97,8 +104,7 @@ class GreedyReaders(AuthCase):
         lists = [PausedCall(self, member) for _ in range(3)]  # the budget has room for a copy of one
         PausedCall(self, member, RANGE_STREAM)
         PausedCall(self, member, SNAPSHOT, b"")
-        for key, value in self.data * 10:
-            self.compact(member, self.kv.put(key, value[::-1]).revision)
+        self.rewrite(member, [(key, value[::-1]) for key, value in self.data] * 10)
         self.assertEqual(metric(member, "gatehouse_limits_reached_total", limit="response_time"), 4)
         finished, = [answer for call in lists if (answer := call.finish())]
         self.assert_pairs(finished.fields[2], self.data)
@@ -108,8 +114,7 @@ class GreedyReaders(AuthCase):
         PausedCall(self, member, WATCH, message(f1=LIST + message(f6=True)))
         self.kv.delete("/k/", "/k0")
         wait_for(lambda: metric(member, "gatehouse_client_memory_bytes") > 0, "the first events")
-        for key, value in self.data * 10:
-            self.compact(member, self.kv.put(key, value).revision)
+        self.rewrite(member, self.data * 10)
         self.assertEqual(metric(member, "gatehouse_limits_reached_total", limit="response_time"), 1)
 
     def test_a_snapshot_completes_while_keys_are_deleted_during_nospace(self):
