@@ -1,10 +1,45 @@
 """The cluster, disk, store and proxy dashboards, and the list of all dashboards. model.py describes the notation."""
 
-from model import HEATMAP, LINES, MEMBER_JOBS, PROXY_JOBS, STAT, Dashboard, Panel, quantiles, rate
+import calls
+import health
+import limits
+from model import (
+    HEATMAP,
+    LINES,
+    MEMBER_JOBS,
+    NEEDS_GATEHOUSE,
+    NEEDS_HISTOGRAM,
+    NONE_REPORTED,
+    PROXY_JOBS,
+    STAT,
+    Dashboard,
+    Panel,
+    lag,
+    own_labels,
+    quantiles,
+    rate,
+    requiring,
+)
 from operations import CERTIFICATES, CLIENT_MEMORY, OPERATIONS
 from overview import OVERVIEW
 
-DISK_BAR_S = 0.01  # what p99 of a member's disk should stay under
+NEEDS_PEERS = "Requires several members"
+NEEDS_MIRROR = "Requires --mirror"
+NEEDS_SERVICES = "Requires declared services"
+NEEDS_GRPC = "Requires gRPC requests"
+SERVER_ERRORS = ((f"sum by (grpc_method, grpc_code) ({calls.server_errors('@')}) > 0", "{{grpc_method}} {{grpc_code}}"),)
+STATUS_CODES = Panel("Requests by status", LINES, "reqps", ((rate("grpc_server_handled_total", "grpc_code") + " > 0", "{{grpc_code}}"),),
+                     "Includes codes that clients cause, such as Canceled when they close a watch.", no_value=NEEDS_GRPC)
+
+
+def lag_or_zero(metric: str, by: str, while_rising: bool = False) -> str:
+    """The instance filter selects the lines, but not the targets that they are compared with."""
+    return lag(metric + health.M, metric + "{@}", by, while_rising) + f" or 0 * {metric}{{@}}"
+
+
+def by_service(aggregation: str, query: str) -> str:
+    return f"{aggregation} by (service) ({own_labels(query, 'service')})"
+
 
 CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", MEMBER_JOBS, (
     ("Leader", (
@@ -37,18 +72,18 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", MEMBER_JOBS, (
             ("rate(etcd_server_proposals_failed_total{@}[$__rate_interval])", "{{instance}} failed/s")),
               "A growing backlog indicates a slow disk or network. Proposals fail on leader loss or timeout."),
         Panel("Replication lag", LINES, "short",
-              (("max by (job) (etcd_server_proposals_committed_total{@}) - on (job) group_right () "
-                "etcd_server_proposals_committed_total{@}",
-                "{{instance}}"),),
-              "Entries behind the cluster's highest commit index. Includes writes made between the members' scrapes."),
+              ((lag_or_zero("etcd_server_proposals_committed_total", "job"), "{{instance}}"),),
+              "Entries that the cluster committed over two minutes ago and that the member still lacks. "
+              "A shorter lag cannot be distinguished from the time between scrapes."),
         Panel("Apply backlog", LINES, "short",
               (("etcd_server_proposals_committed_total{@} - etcd_server_proposals_applied_total{@}", "{{instance}}"),),
               "Entries committed but not yet applied. Above 5000, the member rejects writes with `too many requests`."),
     )),
-    ("Peers", (
+    ("Peers", requiring(
+        NEEDS_PEERS,
         Panel("Peer round-trip time", LINES, "s",
               quantiles("etcd_network_peer_round_trip_time_seconds", "instance, To", "{{instance}} to {{To}}"),
-              "The election timeout should be at least ten times this."),
+              "The election timeout should be at least ten times this.", (limits.PEER_ROUND_TRIP,)),
         Panel("Peer connections", LINES, "short", (("etcd_network_active_peers{@}", "{{instance}} to {{Remote}}"),),
               "0 means the two members are disconnected."),
         Panel("Peer traffic", LINES, "Bps", (
@@ -56,25 +91,21 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", MEMBER_JOBS, (
             (rate("etcd_network_peer_received_bytes_total", "instance"), "{{instance}} received")), "Raft replication traffic."),
         Panel("Peer send failures", LINES, "short",
               ((rate("etcd_network_peer_sent_failures_total", "instance, To"), "{{instance}} to {{To}}"),),
-              "Messages per second that did not reach a peer."),
+              "Messages per second that did not reach a peer.", no_value=NONE_REPORTED),
     )),
     ("Clients", (
         Panel("Requests", LINES, "reqps", ((rate("grpc_server_handled_total", "grpc_service, grpc_method")
                                            + " > 0", "{{grpc_service}}/{{grpc_method}}"),),
-              "Completed gRPC calls, by method."),
-        Panel("Failed requests", LINES, "reqps",
-              ((rate("grpc_server_handled_total", "grpc_method, grpc_code", ',grpc_code!="OK"'),
-                "{{grpc_method}} {{grpc_code}}"),), "By method and code.",
-              empty="a status code has no series until a call returns it"),
-        Panel("Request latency", LINES, "s",
-              (("histogram_quantile(0.99, sum by (grpc_method, le) (rate(grpc_server_handling_seconds_bucket"
-                '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),),
-              "Latency of unary calls. etcd exports it only with --metrics=extensive.",
-              empty="etcd exports this histogram only with --metrics=extensive"),
+              "Completed gRPC calls, by method.", no_value=NEEDS_GRPC),
+        STATUS_CODES,
+        Panel("Failed requests", LINES, "reqps", SERVER_ERRORS, "Server errors, by method and code.", no_value=NONE_REPORTED),
+        Panel("Request latency", LINES, "s", ((calls.p99_latency("@", "job"), "{{grpc_method}} p99"),),
+              "Latency of unary calls, except those that are slow by design, such as Lock.", (limits.MEMBER_LATENCY,),
+              no_value=NEEDS_HISTOGRAM),
         Panel("Client traffic", LINES, "Bps", (
             (rate("etcd_network_client_grpc_sent_bytes_total", "instance"), "{{instance}} sent"),
             (rate("etcd_network_client_grpc_received_bytes_total", "instance"), "{{instance}} received")),
-              "gRPC messages, without their framing."),
+              "gRPC messages, without their framing.", width=24),
     )),
     ("Process", (
         Panel("Memory", LINES, "bytes", (("process_resident_memory_bytes{@}", "{{instance}}"),), "Resident set size."),
@@ -89,8 +120,8 @@ CLUSTER = Dashboard("gatehouse-cluster", "Gatehouse / Cluster", MEMBER_JOBS, (
 ))
 
 
-def disk_row(title, metric, tells):
-    """A histogram of the disk: where its calls fall, its percentiles against the bar, and how many miss it.
+def disk_row(title, metric, tells, alert_limits):
+    """A histogram of the disk: where its calls fall, its percentiles against the alerts' limits, and the share of slow calls.
 
     Grafana's heatmap draws no limits: the line is in the panel beside it, on the same time axis and crosshair."""
     over = (f'1 - sum by (instance) (rate({metric}_bucket{{@,le="0.008"}}[$__rate_interval]))'
@@ -98,10 +129,9 @@ def disk_row(title, metric, tells):
     return (title, (
         Panel(title, HEATMAP, "s", ((f"sum by (le) (increase({metric}_bucket{{@}}[$__rate_interval]))", "{{le}}"),), tells),
         Panel(f"{title} latency", LINES, "s", quantiles(metric, "instance", "{{instance}}"),
-              "p99 should stay below 10 ms. It is an estimate: 10 ms falls in the 8 to 16 ms bucket.",
-              line=DISK_BAR_S),
+              "Estimated from buckets that double in size.", alert_limits),
         Panel(f"{title}: share over 8 ms", LINES, "percentunit", ((over, "{{instance}}"),),
-              "Should stay below 1%.", line=0.01),
+              "Use it to compare disks. A high share slows writes, but is not a fault.", no_value="Requires writes"),
         Panel(f"{title} rate", LINES, "ops", ((rate(f"{metric}_count", "instance"), "{{instance}}"),),
               "Operations per second. Each may cover many proposals."),
     ))
@@ -109,9 +139,9 @@ def disk_row(title, metric, tells):
 
 DISK = Dashboard("gatehouse-disk", "Gatehouse / Disk", MEMBER_JOBS, (
     disk_row("WAL fsync", "etcd_disk_wal_fsync_duration_seconds",
-             "Every write waits for an fsync on a majority of the members."),
+             "Every write waits for an fsync on a majority of the members.", limits.WAL_FSYNC),
     disk_row("Backend commit", "etcd_disk_backend_commit_duration_seconds",
-             "Database commits, about ten per second under load. They delay writes only when slow."),
+             "Database commits, about ten per second under load. They delay writes only when slow.", (limits.BACKEND_COMMIT,)),
     ("Throughput and size", (
         Panel("WAL throughput", LINES, "Bps", (("rate(etcd_disk_wal_write_bytes_total{@}[$__rate_interval])", "{{instance}}"),),
               "Bytes per second appended to the WAL."),
@@ -120,7 +150,7 @@ DISK = Dashboard("gatehouse-disk", "Gatehouse / Disk", MEMBER_JOBS, (
             ("etcd_mvcc_db_total_size_in_use_in_bytes{@}", "{{instance}} in use")),
               "The gap is the space that defragmentation would reclaim."),
         Panel("Disk stalled", LINES, "none", (("gatehouse_disk_stalled{@}", "{{instance}}"),),
-              "1 while the WAL or the database has been blocked for an election timeout."),
+              "1 while the WAL or the database has been blocked for an election timeout.", no_value=NEEDS_GATEHOUSE),
     )),
 ))
 
@@ -129,7 +159,7 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", MEMBER_JOBS, (
         Panel("Keys", STAT, "short", (("max(etcd_debugging_mvcc_keys_total{@})", "keys"),), "Number of keys, excluding old revisions.", width=6),
         Panel("Quota used", STAT, "percentunit",
               (("max(etcd_mvcc_db_total_size_in_bytes{@} / etcd_server_quota_backend_bytes{@})", "used"),),
-              "At 100%, writes are rejected until you compact, defragment and disarm the alarm.", line=0.8, width=6),
+              "At 100%, writes are rejected until you compact, defragment and disarm the alarm.", (limits.QUOTA,), width=6),
         Panel("Revision", STAT, "none", (("max(etcd_debugging_mvcc_current_revision{@})", "revision"),),
               "Grows by one with each write.", width=6),
         Panel("Retained revisions", STAT, "short",
@@ -165,7 +195,7 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", MEMBER_JOBS, (
               (("histogram_quantile(0.99, sum by (instance, le) (rate("
                 "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_bucket{@}[$__rate_interval])))",
                 "{{instance}} p99"),),
-              "Total duration, including pauses between batches."),
+              "Total duration, including pauses between batches.", no_value="Requires a compaction"),
     )),
     ("Watchers", (
         Panel("Watchers and streams", LINES, "short", (
@@ -198,7 +228,8 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
               "Retries denied by the retry budget in the last hour. Indicates that several members failed at once.", width=6),
         Panel("Version", STAT, "none", (("count by (version) (gatehouse_proxy_build_info{@})", "{{version}}"),),
               "Number of proxies by version.", width=6),
-        Panel("Upstream health", LINES, "none", (("gatehouse_proxy_upstream_healthy{@}", "{{instance}} to {{endpoint}} {{route}}"),),
+        Panel("Upstream health", LINES, "none",
+              ((own_labels("gatehouse_proxy_upstream_healthy{@}", "endpoint"), "{{instance}} to {{endpoint}} {{route}}"),),
               "1: healthy. 0: excluded from load balancing until it recovers."),
         Panel("Retries", LINES, "ops", (
             (rate("gatehouse_proxy_upstream_retries_total", "instance"), "{{instance}} retried"),
@@ -206,7 +237,7 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
               "Only calls that were never executed or are idempotent are retried."),
         Panel("Upstream latency", LINES, "s",
               quantiles("gatehouse_proxy_upstream_request_duration_seconds", "endpoint", "{{endpoint}}"),
-              "Latency of unary calls by member, across all proxies."),
+              "Latency of unary calls by member, across all proxies.", (limits.UPSTREAM_LATENCY,)),
         Panel("Upstream requests", LINES, "reqps", (
             (rate("gatehouse_proxy_upstream_requests_total", "endpoint, code"), "{{endpoint}} {{code}}"),),
               "By member and status code."),
@@ -214,28 +245,28 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
     ("Requests", (
         Panel("gRPC requests", LINES, "reqps",
               ((rate("grpc_server_handled_total", "grpc_service, grpc_method") + " > 0", "{{grpc_service}}/{{grpc_method}}"),),
-              "Client requests by method."),
-        Panel("Failed gRPC requests", LINES, "reqps",
-              ((rate("grpc_server_handled_total", "grpc_method, grpc_code", ',grpc_code!="OK"'),
-                "{{grpc_method}} {{grpc_code}}"),), "By method and code.",
-              empty="a status code has no series until a call returns it"),
+              "Client requests by method.", no_value=NEEDS_GRPC),
+        STATUS_CODES,
+        Panel("Failed gRPC requests", LINES, "reqps", SERVER_ERRORS, "Server errors, by method and code.", no_value=NONE_REPORTED),
         Panel("gRPC latency", LINES, "s",
               (("histogram_quantile(0.99, sum by (grpc_method, le) (rate(grpc_server_handling_seconds_bucket"
-                '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),), "Latency of unary calls, measured at the proxy."),
+                '{@,grpc_type="unary"}[$__rate_interval])))', "{{grpc_method}} p99"),), "Latency of unary calls, measured at the proxy.",
+              no_value=NEEDS_GRPC),
         Panel("Requests in flight", LINES, "short", (
-            ("sum by (instance, endpoint) (gatehouse_proxy_upstream_requests_in_flight{@})", "{{instance}} to {{endpoint}}"),
+            (f"sum by (instance, endpoint) ({own_labels('gatehouse_proxy_upstream_requests_in_flight{@}', 'endpoint')})",
+             "{{instance}} to {{endpoint}}"),
             ("sum by (instance) (gatehouse_proxy_rest_requests_in_flight{@})", "{{instance}} REST")),
-              "In-flight calls and streams. Watches are long-lived and do not indicate a backlog."),
+              "In-flight calls and streams. Watches are long-lived and do not indicate a backlog.", width=24),
     )),
     ("Mirrors: reads", (
         Panel("Mirror hit ratio", STAT, "percentunit",
               (("sum(rate(gatehouse_proxy_cache_requests_total{@,result=~\"hit|stale_wait\"}[$__rate_interval]))"
                 " / sum(rate(gatehouse_proxy_cache_requests_total{@}[$__rate_interval]))", "answered"),),
               "Share of all range requests. The rest went to members.", width=6,
-              empty="there are no reads"),
+              no_value="Requires reads"),
         Panel("Unavailable mirrors", STAT, "none",
               (("sum(1 - gatehouse_proxy_cache_serving{@})", "not serving"),),
-              "Their reads and watches go to members until the mirror is loaded.", width=6),
+              "Their reads and watches go to members until the mirror is loaded.", width=6, no_value=NEEDS_MIRROR),
         Panel("Total mirrored keys", STAT, "short", (("sum(etcd_grpc_proxy_cache_keys_total{@})", "keys"),),
               "Total across all proxies.", width=6),
         Panel("Mirror memory", STAT, "bytes", (("sum(gatehouse_proxy_cache_bytes{@})", "bytes"),),
@@ -246,14 +277,17 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
               "joined: shared another request's response. bypass: not eligible for a mirror."),
         Panel("Linearizable read wait time", LINES, "s",
               quantiles("gatehouse_proxy_linearizable_wait_seconds", "instance", "{{instance}}"),
-              "Time until the mirror reaches the cluster's current revision; normally one network round trip."),
+              "Time until the mirror reaches the cluster's current revision; normally one network round trip.",
+              no_value="Requires linearizable reads from a mirror"),
         Panel("Revision probes", LINES, "ops",
               ((rate("gatehouse_proxy_revision_probes_total", "instance"), "{{instance}}"),),
               "Requests for the current revision. Concurrent linearizable reads share one."),
+        # In front of etcd before 3.5.13, a mirror of unchanged keys stays at the revision at which each proxy loaded it.
         Panel("Mirror lag", LINES, "short",
-              (("max by (job, prefix, route) (gatehouse_proxy_cache_revision{@}) - on (job, prefix, route) group_right () "
-                "gatehouse_proxy_cache_revision{@}", "{{instance}} {{route}} {{prefix}}"),),
-              "Revisions behind the most up-to-date proxy. Persistent lag indicates a lost watch."),
+              ((lag_or_zero("gatehouse_proxy_cache_revision", "job, prefix, route", while_rising=True),
+                "{{instance}} {{route}} {{prefix}}"),),
+              "Revisions that another proxy's mirror had over two minutes ago and that this one still lacks. "
+              "Lag indicates a lost watch, and shows only while the cluster takes writes.", no_value=NEEDS_MIRROR),
         Panel("Mirror reloads and watch resumptions", LINES, "ops", (
             (rate("gatehouse_proxy_cache_reloads_total", "instance"), "{{instance}} reloaded"),
             (rate("gatehouse_proxy_cache_watch_resumes_total", "instance"), "{{instance}} resumed")),
@@ -268,7 +302,7 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
         Panel("Watch fan-out", LINES, "none",
               (('sum by (instance) (gatehouse_proxy_watchers{@,source="mirror"}) / '
                 "sum by (instance) (gatehouse_proxy_upstream_watches{@} > 0)", "{{instance}}"),),
-              "Client watchers served per upstream watch."),
+              "Client watchers served per upstream watch.", no_value="Requires a mirror"),
         Panel("Watch events", LINES, "ops", (
             (rate("gatehouse_proxy_watch_events_in_total", "instance"), "{{instance}} from members"),
             (rate("gatehouse_proxy_watch_events_out_total", "instance"), "{{instance}} to watchers")),
@@ -281,7 +315,8 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
             (rate("gatehouse_proxy_lease_keepalives_out_total", "instance"), "{{instance}} to members")),
               "Unanswered keep-alives are sent again when a member fails."),
     )),
-    ("REST", (
+    ("REST", requiring(
+        "Requires REST requests",
         Panel("REST requests", LINES, "reqps",
               ((rate("gatehouse_proxy_rest_requests_total", "path, code"), "{{path}} {{code}}"),), "By path and status."),
         Panel("REST latency", LINES, "s",
@@ -289,9 +324,10 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
                 "gatehouse_proxy_rest_request_duration_seconds_bucket{@}[$__rate_interval])))", "{{path}} p99"),),
               "Includes JSON decoding and encoding."),
     )),
-    ("DNS", (
+    ("DNS", requiring(
+        "Requires --dns-addr and queries",
         Panel("DNS queries", LINES, "reqps", ((rate("gatehouse_proxy_dns_requests_total", "type, rcode"), "{{type}} {{rcode}}"),),
-              "With --dns-addr. SERVFAIL: the mirror of the DNS records cannot be read."),
+              "SERVFAIL: the mirror of the DNS records cannot be read."),
         Panel("DNS latency", LINES, "s",
               (("histogram_quantile(0.99, sum by (instance, le) (rate("
                 "gatehouse_proxy_dns_request_duration_seconds_bucket{@}[$__rate_interval])))", "{{instance}} p99"),),
@@ -299,24 +335,26 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
         Panel("DNS messages dropped", LINES, "ops", ((rate("gatehouse_proxy_dns_dropped_total", "instance"), "{{instance}}"),),
               "Messages that were not queries, and responses that could not be sent."),
     )),
-    ("Services and templates", (
+    ("Services and templates", requiring(
+        NEEDS_SERVICES,
         Panel("Available instances", LINES, "short",
-              (("sum by (service) (gatehouse_proxy_service_healthy{@} * (1 - gatehouse_proxy_service_drained{@}))",
+              ((by_service("sum", "gatehouse_proxy_service_healthy{@} * (1 - gatehouse_proxy_service_drained{@})"),
                 "{{service}}"),
-               ("max by (service) (gatehouse_proxy_service_cluster_instances{@})", "{{service}}, all hosts")),
+               (by_service("max", "gatehouse_proxy_service_cluster_instances{@}"), "{{service}}, all hosts")),
               "Healthy and not drained, on the selected proxies. A service with failing or lost instances is also counted on all hosts."),
         Panel("Lost instances", LINES, "short",
               (("max by (lost_host) (gatehouse_proxy_host_lost_instances{@})", "host {{lost_host}}"),
-               ("max by (service) (gatehouse_proxy_service_lost_instances{@})", "service {{service}}")),
-              "Their host has stopped renewing them. Run `gatehousectl service list --cluster --state lost`."),
+               (by_service("max", "gatehouse_proxy_service_lost_instances{@}"), "service {{service}}")),
+              "Their host has stopped renewing them. Run `gatehousectl service list --cluster --state lost`.", no_value=NONE_REPORTED),
         Panel("Time unhealthy", LINES, "s",
-              (("(time() - gatehouse_proxy_service_changed_timestamp_seconds{@}) * (1 - gatehouse_proxy_service_healthy{@})",
+              ((own_labels("(time() - gatehouse_proxy_service_changed_timestamp_seconds{@}) * (1 - gatehouse_proxy_service_healthy{@})"
+                           " * (1 - gatehouse_proxy_service_drained{@})", "service"),
                 "{{service}} of {{service_instance}}"),), "Run `gatehousectl service list` on that host for the last check result."),
         Panel("Template status", LINES, "short", (("gatehouse_proxy_template_current{@}", "{{instance}} {{file}}"),),
-              "0: not rendered, or its check or its reload fails. The proxy's log says which."),
+              "0: not rendered, or its check or its reload fails. The proxy's log says which.",
+              no_value="Requires declared templates"),
         Panel("Instances not registered", LINES, "short",
-              (("clamp_min(sum without (service, service_instance) (gatehouse_proxy_service_healthy{@}"
-                " * (1 - gatehouse_proxy_service_drained{@})) - gatehouse_proxy_services_registered{@}, 0)", "{{instance}}"),),
+              ((f"clamp_min({health.unregistered('{@}')}, 0)", "{{instance}}"),),
               "Healthy and not drained, but missing from the cluster. `/debug/services` on the proxy gives the reason."),
         Panel("Rejected declarations", LINES, "short", (("gatehouse_proxy_declarations_rejected{@}", "{{instance}}"),),
               "`/debug/declarations` on the proxy lists the errors."),

@@ -3,7 +3,7 @@ groups:
   - name: gatehouse-autopilot
     rules:
       - alert: GatehouseAutopilotBlocked
-        expr: max without (instance) (gatehouse_autopilot_blocked) == 1
+        expr: max without (instance, pod) (gatehouse_autopilot_blocked) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -12,7 +12,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#autopilot'
           action: Follow the advice on a member's /ui page, or in its last "autopilot cannot act" log line.
       - alert: GatehouseAutopilotReplacementsStopped
-        expr: max without (instance) (gatehouse_autopilot_replacements_stopped) == 1
+        expr: max without (instance, pod) (gatehouse_autopilot_replacements_stopped) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -21,7 +21,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#autopilot'
           action: Check --data-dir and the volumes of all members, then run `gatehousectl autopilot resume`.
       - alert: GatehouseAutopilotPaused
-        expr: max without (instance) (gatehouse_autopilot_paused) == 1
+        expr: max without (instance, pod) (gatehouse_autopilot_paused) == 1
         for: 6h
         labels: {severity: warning}
         annotations:

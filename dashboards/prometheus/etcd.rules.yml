@@ -4,8 +4,8 @@ groups:
     rules:
       - alert: etcdMembersDown
         expr: >-
-          count by (job) (up{job=~".*etcd.*"} == 0)
-          or count by (job) (sum by (job, To) (rate(etcd_network_peer_sent_failures_total{job=~".*etcd.*"}[2m])) > 0.01)
+          count by (job) (up{job=~".*(etcd|gatehouse-member).*"} == 0)
+          or count by (job) (sum by (job, To) (rate(etcd_network_peer_sent_failures_total{job=~".*(etcd|gatehouse-member).*"}[3m])) > 0.01)
         for: 20m
         labels: {severity: warning}
         annotations:
@@ -14,7 +14,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#member-down'
           action: Restart the member. If its disk is lost, replace the member before another one fails.
       - alert: etcdInsufficientMembers
-        expr: sum by (job) (up{job=~".*etcd.*"}) < floor(count by (job) (up{job=~".*etcd.*"}) / 2) + 1
+        expr: sum by (job) (up{job=~".*(etcd|gatehouse-member).*"}) < floor(count by (job) (up{job=~".*(etcd|gatehouse-member).*"}) / 2) + 1
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -23,7 +23,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#no-quorum'
           action: Restart the failed members. Restore from a snapshot only if a majority is permanently lost.
       - alert: etcdNoLeader
-        expr: etcd_server_has_leader{job=~".*etcd.*"} == 0
+        expr: etcd_server_has_leader{job=~".*(etcd|gatehouse-member).*"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -32,7 +32,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#no-quorum'
           action: Check whether its peers can reach it, and whether they have a leader.
       - alert: etcdHighNumberOfLeaderChanges
-        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*etcd.*"}[15m])) >= 4
+        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*(etcd|gatehouse-member).*"}[15m])) >= 4
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -41,7 +41,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#unstable-leadership'
           action: "Look for a slow disk, a busy machine or a bad network; then see whether --election-timeout is too short."
       - alert: etcdHighNumberOfFailedGRPCRequests
-        expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*etcd.*"} > 1
+        expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*(etcd|gatehouse-member).*"} > 1
         for: 10m
         labels: {severity: warning}
         annotations: &failed
@@ -51,14 +51,14 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#failed-requests'
           action: Check the dashboard for the status codes and the member's log for the cause.
       - alert: etcdHighNumberOfFailedGRPCRequests
-        expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*etcd.*"} > 5
+        expr: 100 * instance_method:grpc_server_handled_faults:ratio_rate5m{job=~".*(etcd|gatehouse-member).*"} > 5
         for: 5m
         labels: {severity: critical}
         annotations: *failed
       - alert: etcdGRPCRequestsSlow
         # Lock and Campaign wait for other clients, Authenticate hashes a password, and the others read the whole database.
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, grpc_service, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{job=~".*etcd.*",grpc_type="unary",grpc_method!~"Lock|Campaign|Authenticate|Defragment|Hash|HashKV"}[5m])))
+          histogram_quantile(0.99, sum by (job, instance, grpc_service, grpc_method, le) (rate(grpc_server_handling_seconds_bucket{job=~".*(etcd|gatehouse-member).*",grpc_type="unary",grpc_method!~"Lock|Campaign|Authenticate|Defragment|Hash|HashKV"}[5m])))
           > 0.15
         for: 10m
         labels: {severity: critical}
@@ -71,7 +71,7 @@ groups:
           action: "Check fsync latency, then peer round-trip times, then the clients' requests."
       - alert: etcdMemberCommunicationSlow
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*etcd.*"}[5m])))
+          histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*(etcd|gatehouse-member).*"}[5m])))
           > 0.15
         for: 10m
         labels: {severity: warning}
@@ -81,7 +81,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#unstable-leadership'
           action: "This delays writes. If the latency is expected, tune --heartbeat-interval and --election-timeout."
       - alert: etcdHighNumberOfFailedProposals
-        expr: rate(etcd_server_proposals_failed_total{job=~".*etcd.*"}[15m]) > 5
+        expr: rate(etcd_server_proposals_failed_total{job=~".*(etcd|gatehouse-member).*"}[15m]) > 5
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -123,8 +123,8 @@ groups:
           action: Compact, then defragment one member after the other, or raise --quota-backend-bytes on all.
       - alert: etcdExcessiveDatabaseGrowth
         expr: >-
-          predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}[4h], 4 * 3600)
-          > etcd_server_quota_backend_bytes{job=~".*etcd.*"}
+          predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|gatehouse-member).*"}[4h], 4 * 3600)
+          > etcd_server_quota_backend_bytes{job=~".*(etcd|gatehouse-member).*"}
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -134,8 +134,8 @@ groups:
           action: Identify the clients that write the most, and check that --auto-compaction-retention is set.
       - alert: etcdDatabaseHighFragmentationRatio
         expr: >-
-          etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"} / etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"} < 0.5
-          and etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"} > 100 * 1024 * 1024
+          etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|gatehouse-member).*"} / etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|gatehouse-member).*"} < 0.5
+          and etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|gatehouse-member).*"} > 100 * 1024 * 1024
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -187,7 +187,7 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#member-down'
           action: Check the network between them, their peer URLs and their peer certificates.
       - alert: GatehouseMemberDescriptorsLow
-        expr: process_open_fds{job=~".*etcd.*"} / process_max_fds{job=~".*etcd.*"} > 0.9
+        expr: process_open_fds{job=~".*(etcd|gatehouse-member).*"} / process_max_fds{job=~".*(etcd|gatehouse-member).*"} > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -1,7 +1,7 @@
-# A start: the jobs the rules and dashboards expect. Rules find members by a job whose name has "etcd" in it, proxies by
-# one that has "gatehouse-proxy".
+# A start: the jobs the rules and dashboards expect. Rules find members by a job whose name contains "etcd" or
+# "gatehouse-member", and proxies by one that contains "gatehouse-proxy".
 global:
-  scrape_interval: 15s
+  scrape_interval: 15s  # at most 1m
 rule_files: [recording.rules.yml, etcd.rules.yml, proxy.rules.yml, tls.rules.yml, backup.rules.yml, autopilot.rules.yml,
              integrity.rules.yml]
 scrape_configs:

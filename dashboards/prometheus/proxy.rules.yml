@@ -1,4 +1,7 @@
 # Alerts on proxies.
+#
+# A ServiceMonitor sets the labels endpoint and service on its targets. Prometheus then renames those of the metrics to
+# exported_endpoint and exported_service.
 groups:
   - name: gatehouse-proxy
     rules:
@@ -26,7 +29,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A proxy has considered a member unhealthy for ten minutes.
-          description: "{{ $labels.endpoint }} is excluded by {{ $labels.instance }}. Other members handle its requests."
+          description: "{{ or $labels.exported_endpoint $labels.endpoint }} is excluded by {{ $labels.instance }}. Other members handle its requests."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: If other proxies can use the member, check the network path. Otherwise check the member.
       - alert: GatehouseProxyFailedRequests
@@ -65,8 +68,9 @@ groups:
           action: Check the members; several are failing at once.
       - alert: GatehouseProxyMemberSlow
         expr: >-
-          histogram_quantile(0.99, sum by (job, endpoint, le) (rate(gatehouse_proxy_upstream_request_duration_seconds_bucket[5m])))
-          > 0.5
+          histogram_quantile(0.99, sum by (job, endpoint, le) (label_replace(
+            rate(gatehouse_proxy_upstream_request_duration_seconds_bucket[5m]), "endpoint", "$1", "exported_endpoint", "(.+)"
+          ))) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -119,7 +123,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A service of a host has failed its checks for five minutes.
-          description: "{{ $labels.service }} of {{ $labels.service_instance }}, checked by {{ $labels.instance }}, is out of rotation."
+          description: >-
+            {{ or $labels.exported_service $labels.service }} of {{ $labels.service_instance }}, checked by {{ $labels.instance }},
+            is out of rotation.
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
           action: "Run `gatehousectl service list` on that host for the last check result."
       - alert: GatehouseHostLost
@@ -134,10 +140,11 @@ groups:
       # A service whose instances are all drained is out of rotation on purpose. The last line covers hosts that are not scraped.
       - alert: GatehouseServiceDown
         expr: >-
-          sum by (job, service) (
-            (gatehouse_proxy_service_healthy and gatehouse_proxy_service_drained == 0) or 0 * gatehouse_proxy_service_lost_instances
-          ) == 0
-          unless max by (job, service) (gatehouse_proxy_service_cluster_instances) > 0
+          sum by (job, service) (label_replace(
+            (gatehouse_proxy_service_healthy and gatehouse_proxy_service_drained == 0) or 0 * gatehouse_proxy_service_lost_instances,
+            "service", "$1", "exported_service", "(.+)"
+          )) == 0
+          unless on (job, service) label_replace(gatehouse_proxy_service_cluster_instances, "service", "$1", "exported_service", "(.+)") > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -156,8 +163,8 @@ groups:
           action: The proxy's log names the step that fails (keys, template, check or reload), with the command's output.
       - alert: GatehouseServiceNotRegistered
         expr: >-
-          sum without (service, service_instance) (gatehouse_proxy_service_healthy * (1 - gatehouse_proxy_service_drained))
-          - gatehouse_proxy_services_registered > 0
+          sum without (service, exported_service, service_instance) (gatehouse_proxy_service_healthy * (1 - gatehouse_proxy_service_drained))
+          - ignoring (service) gatehouse_proxy_services_registered > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -180,6 +187,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A layer-4 gateway cannot reach a member.
-          description: "{{ $labels.instance }} has marked {{ $labels.endpoint }} as down."
+          description: "{{ $labels.instance }} has marked {{ or $labels.exported_endpoint $labels.endpoint }} as down."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: Repair the member or the path to it, or correct the gateway's --endpoints.

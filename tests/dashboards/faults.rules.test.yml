@@ -1,5 +1,6 @@
 # promtool test rules: alerts on fault gauges. Each scene also has series that must not alert.
 rule_files:
+  - ../../dashboards/prometheus/recording.rules.yml
   - ../../dashboards/prometheus/autopilot.rules.yml
   - ../../dashboards/prometheus/etcd.rules.yml
   - ../../dashboards/prometheus/integrity.rules.yml
@@ -124,3 +125,14 @@ tests:
         eval_time: 11m
         exp_samples:
           - {labels: 'ALERTS{alertname="GatehouseGatewayMemberDown",alertstate="firing",severity="warning",job="gateway",endpoint="a"}', value: 1}
+  - name: keep-alive streams that end with Unavailable are errors on Gatehouse, but not on etcd
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="etcd",instance="etcd",grpc_method="LeaseKeepAlive",grpc_code="Unavailable"}', values: 0+9x11}
+      - {series: 'grpc_server_handled_total{job="etcd",instance="etcd",grpc_method="Put",grpc_code="Unavailable"}', values: 0+9x11}
+      - {series: 'grpc_server_handled_total{job="etcd",instance="ours",grpc_method="LeaseKeepAlive",grpc_code="Unavailable"}', values: 0+9x11}
+      - {series: 'gatehouse_build_info{job="etcd",instance="ours"}', values: 1+0x11}
+    promql_expr_test:
+      - expr: count by (instance, grpc_method) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 11m
+        exp_samples: [{labels: '{instance="etcd",grpc_method="Put"}', value: 1}, {labels: '{instance="ours",grpc_method="LeaseKeepAlive"}', value: 1}]

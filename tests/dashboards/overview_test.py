@@ -142,7 +142,8 @@ class Overview(unittest.TestCase):
     def test_member_that_is_not_scraped(self) -> None:
         self.expect("Members", {target(self.members[0]): GREEN, target(self.members[1]): GREEN,
                                 f"ID {self.member_id(2):x}": "Not scraped"}, "etcd-partial")
-        for title in ("Cluster health", "Autopilot", "Integrity"):
+        self.expect("Cluster health", "Member not scraped", "etcd-partial")
+        for title in ("Autopilot", "Integrity"):
             self.expect(title, "Incomplete data", "etcd-partial")
 
     def test_missing_data(self) -> None:
@@ -160,7 +161,28 @@ class Overview(unittest.TestCase):
     def test_selecting_all_includes_dead_clusters_but_no_other_jobs(self) -> None:
         expected = {"job": "etcd|etcd-filtered|etcd-never-up|etcd-partial|etcd-secure|single", "proxy_job": "gatehouse-proxy"}
         cluster.wait_for(lambda: grafana.select_all(self.prometheus, grafana.BOARDS["overview"]) == expected, "the jobs")
-        self.expect("Cluster health", {"etcd": GREEN, "etcd-partial": "Incomplete data"}, "etcd|etcd-partial")
+        self.expect("Cluster health", {"etcd": GREEN, "etcd-partial": "Member not scraped"}, "etcd|etcd-partial")
+
+    def test_set_up_problems(self) -> None:
+        members, proxy = [target(member) for member in self.members], [self.proxy.endpoint]
+        self.expect("Set-up problems", {"": "None reported"})
+        self.expect("Set-up problems", "Keep the etcd_, gatehouse_ and go_info metrics", "etcd-filtered")
+        prometheus = self.enterContext(support.Prometheus({
+            "gatehouse-member": ("/metrics", members), "store": ("/metrics", members),
+            "etcd-two": ("/metrics", [*members, target(self.single)]), "gatehouse-proxy": ("/metrics", proxy),
+            "sidecar": ("/proxy/metrics", proxy), "etcd-gatehouse-proxy": ("/proxy/metrics", proxy)}))
+        expected = {"store": "Put etcd in the job name, or alerts miss it",
+                    "etcd-two": "Use one job per cluster, with one target per member",
+                    "gatehouse-proxy": "Set the metrics path to /proxy/metrics",
+                    "sidecar": "Put gatehouse-proxy in the job name, or alerts miss it",
+                    "etcd-gatehouse-proxy": "Remove etcd or gatehouse-member from the proxies' job name"}
+
+        def shown() -> dict[str, str]:
+            tiles = grafana.tiles(prometheus, "Set-up problems", grafana.select_all(prometheus, grafana.BOARDS["overview"]))
+            return {job: tile["text"] for job, tile in tiles.items()}
+
+        cluster.wait_for(lambda: len(prometheus.ask("up == 1")) == 13, "all targets")
+        self.assertEqual(shown(), expected)
 
     def test_hung_proxy(self) -> None:
         self.proxy.pause()

@@ -10,13 +10,13 @@ import subprocess
 import time
 import unittest
 
-import panels
-
 from tests.dashboards import community, grafana, load, promql, support
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 
 DATA_TIMEOUT_S = 90.0  # for all queries together: some histograms fill slowly, such as that of the round trips
+# These list events that the load does not cause. So do the overview's tiles.
+MAY_BE_EMPTY = {"Failed requests", "Failed gRPC requests", "Autopilot actions", "Alarms"}
 
 
 def setUpModule():
@@ -90,6 +90,8 @@ class Live(unittest.TestCase):
         for name in promql.metrics_of(query):
             if ":" in name or name in ("up", "ALERTS"):
                 continue  # made by Prometheus: by a recording rule, or by itself
+            if name == "go_info":
+                continue  # identifies etcd, which deployments_test.py runs
             if promql.family_of(name, families) is None:
                 return f"nobody exports {name}"
         valued = promql.always_valued(query)
@@ -111,12 +113,11 @@ class Live(unittest.TestCase):
             return variables["job"] == jobs and all(variables.values()) and variables
 
         variables = wait_for(all_found, f"the variables of {name}")
-        sources = [panel for _, row in panels.ALL[name].rows for panel in row]
-        for source, panel in zip(sources, (each for each in board["panels"] if each["type"] != "row"), strict=True):
+        for title, panel in grafana.panels(name).items():
             for target in panel["targets"]:
-                with self.subTest(dashboard=name, panel=source.title):
+                with self.subTest(dashboard=name, panel=title):
                     query = grafana.expand(target["expr"], variables)
-                    self.assertIsNone(self.problem_of(query, families, bool(source.empty or source.status)))
+                    self.assertIsNone(self.problem_of(query, families, title in MAY_BE_EMPTY or title in grafana.TILES))
                     self.prometheus.api("query_range", query=query, start=time.time() - 60, end=time.time(), step=5)
 
     def test_panels_of_members(self):

@@ -12,7 +12,7 @@ _WORDS_OF_THE_LANGUAGE = {
     "and", "or", "unless", "bool", "offset", "by", "without", "on", "ignoring", "group_left", "group_right",
     "sum", "min", "max", "avg", "count", "topk", "bottomk", "rate", "time", "increase", "irate", "histogram_quantile", "scalar",
     "floor", "ceil", "predict_linear", "absent", "last_over_time", "max_over_time", "sort", "group", "timestamp", "clamp", "clamp_min",
-    "label_replace", "Inf",
+    "label_replace", "Inf", "min_over_time", "count_over_time",
 }
 
 

@@ -10,6 +10,8 @@ import subprocess
 import sys
 import unittest
 
+import calls
+import model
 import panels
 
 from tests.dashboards import community, grafana, promql, support
@@ -54,8 +56,30 @@ class Files(unittest.TestCase):
 
     def test_titles_are_unique_within_a_dashboard(self):
         for name, dashboard in panels.ALL.items():
-            titles = [(title, panel.title) for title, row in dashboard.rows for panel in row]
+            titles = [panel.title for _, row in dashboard.rows for panel in row]
             self.assertEqual(len(titles), len(set(titles)), name)
+
+    def test_each_limit_is_the_threshold_of_its_alert(self) -> None:
+        severities = {model.Level.WARNING: "warning", model.Level.CRITICAL: "critical"}
+        thresholds = {(rule["alert"], rule["labels"]["severity"], float(number) / (100 if rule["expr"].startswith("100 *") else 1))
+                      for rule in support.rules() if "alert" in rule for number in re.findall(r"> ([\d.]+)", rule["expr"])}
+        drawn = {(limit.alert, severities[limit.level], limit.value)
+                 for board in panels.ALL.values() for _, row in board.rows for panel in row for limit in panel.limits}
+        self.assertTrue(drawn)
+        self.assertEqual(drawn - thresholds, set())
+
+    def test_rules_and_dashboards_select_the_same_jobs_and_calls(self) -> None:
+        text = "".join(path.read_text() for path in RULES)
+        self.assertEqual(set(re.findall(r'job=~"(.*?)"', text)), {model.MEMBER_JOBS.pattern, model.PROXY_JOBS.pattern})
+        self.assertIn(f'grpc_code=~"{calls.SERVER_ERRORS}"', text)
+        self.assertIn(f'grpc_method!~"{calls.SLOW_BY_DESIGN}"', text)
+
+    def test_rate_windows_hold_several_samples_at_one_scrape_a_minute(self) -> None:
+        windows = {grafana.rate_interval(board, target) for board in grafana.BOARDS for panel in grafana.panels(board).values()
+                   for target in panel["targets"] if "$__rate_interval" in target["expr"]}
+        self.assertEqual(windows, {"4m"})
+        for rule in support.rules():
+            self.assertNotRegex(rule["expr"], r"\[(\d+s|[12]m)\]")
 
     def test_alerts_of_the_mixin_have_their_names(self):
         named = {rule["alert"] for rule in support.rules() if rule.get("alert", "").startswith("etcd")}

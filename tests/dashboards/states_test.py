@@ -10,12 +10,13 @@ from tests.dashboards import grafana, support
 CERTIFICATE, CRL = (f'gatehouse_tls_expiry_timestamp_seconds kind="{kind}"' for kind in ("certificate", "crl"))
 CRITICAL, WARNING = (f'ALERTS alertname="A",alertstate="firing",severity="{each}"' for each in ("critical", "warning"))
 CORRUPT = 'etcd_debugging_server_alarms server_id="1",alarm_type="CORRUPT"'
+ELSEWHERE = 'gatehouse_proxy_service_cluster_instances service="failing"'
 # One target that is both a healthy member and a healthy proxy. A key is a metric, optionally followed by labels.
 HEALTHY: dict[str, float | str | None] = {
     "up": 1, "etcd_server_has_leader": 1, "etcd_server_is_leader": 1, "etcd_server_is_learner": 0,
     'etcd_server_id server_id="1"': 1, 'etcd_network_known_peers Remote="1"': 1,
     "etcd_server_proposals_applied_total": 9, "etcd_server_proposals_committed_total": 9,
-    "etcd_server_quota_backend_bytes": 100, "etcd_mvcc_db_total_size_in_bytes": 79,
+    "etcd_server_quota_backend_bytes": 100, "etcd_mvcc_db_total_size_in_bytes": 94,
     "gatehouse_disk_stalled": 0, "gatehouse_disk_free_bytes": 3e9, "gatehouse_disk_size_bytes": 1e12,
     "gatehouse_database_damaged": 0, "gatehouse_database_adopted": 0,
     "gatehouse_client_memory_bytes": 49, "gatehouse_client_memory_max_bytes": 100,
@@ -27,8 +28,9 @@ HEALTHY: dict[str, float | str | None] = {
     'gatehouse_proxy_service_healthy service="up"': 1, 'gatehouse_proxy_service_drained service="up"': 0,
     'gatehouse_proxy_service_healthy service="drained"': 1, 'gatehouse_proxy_service_drained service="drained"': 1,
     'gatehouse_proxy_service_healthy service="failing"': 0, 'gatehouse_proxy_service_drained service="failing"': 0,
+    ELSEWHERE: 1,
 }
-PROXY = "Proxies with problems"
+PROXY, SERVICES, SET_UP = "Proxies with problems", "Services with problems", "Set-up problems"
 # The series that differs, its value, a panel, that panel's state, and the state of the cluster or the proxy job.
 CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     ("up", 1, "Certificates", "Valid", "Healthy"),
@@ -41,7 +43,7 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     ("etcd_server_proposals_applied_total", 8, "Members", "Lagging", "Degraded"),
     ("etcd_server_proposals_committed_total", "9 9 9 90000", "Members", "Leader", "Healthy"),
     ("etcd_server_proposals_committed_total", "90000 90000 9 9", "Members", "Leader", "Healthy"),
-    ("etcd_mvcc_db_total_size_in_bytes", 81, "Members", "Near quota", "Degraded"),
+    ("etcd_mvcc_db_total_size_in_bytes", 96, "Members", "Near quota", "Degraded"),
     ("gatehouse_client_memory_bytes", 51, "Members", "Client memory high", "Degraded"),
     ("etcd_server_is_learner", 1, "Members", "Learner", "Healthy"),
     (CRITICAL, 1, "Members", "Critical alert", "Critical alert"),
@@ -49,6 +51,9 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     (CRITICAL, 1, "Firing alerts", "Critical", "Critical alert"),
     (WARNING, 1, "Firing alerts", "Warning", "Degraded"),
     (CERTIFICATE, 1, "Certificates", "Certificate expired", "Degraded"),
+    (CERTIFICATE, 86400, "Certificates", "Certificate expires within a day", "Degraded"),
+    (CERTIFICATE, 2 * 86400, "Certificates", "Certificate expiring", "Degraded"),
+    ('etcd_network_known_peers Remote="2"', 1, "Cluster health", "Member not scraped", "Member not scraped"),
     (CRL, 1, "Certificates", "CRL overdue", "Degraded"),
     (CORRUPT, 1, "Integrity", "CORRUPT alarm", "CORRUPT alarm"),
     ("gatehouse_database_adopted", 1, "Integrity", "Adopted, not confirmed", "Healthy"),
@@ -80,12 +85,16 @@ CASES: tuple[tuple[str, float | str | None, str, str, str], ...] = (
     (CERTIFICATE, 1, PROXY, "Certificate expired", "Failing"),
     (CRITICAL, 1, PROXY, "Critical alert", "Failing"),
     (WARNING, 1, PROXY, "Warning alert", "Degraded"),
+    ('gatehouse_proxy_cluster_alarm alarm="CORRUPT"', 1, PROXY, "Members report CORRUPT", "Failing"),
+    (ELSEWHERE, 1, SERVICES, "Instances failing", "Healthy"),
+    (ELSEWHERE, 0, SERVICES, "Down", "Service down"),
+    ('gatehouse_proxy_service_lost_instances service="failing"', 1, SERVICES, "Instances lost", "Healthy"),
 )
 
 
-def series(job: str, key: str, value: float | str) -> grafana.Json:
+def series(job: str, key: str, value: float | str, target: str = "i") -> grafana.Json:
     metric, _, labels = key.partition(" ")
-    instance = "" if labels.startswith("instance=") else 'instance="i",'
+    instance = "" if labels.startswith("instance=") else f'instance="{target}",'
     return {"series": f'{metric}{{job="{job}",{instance}{labels}}}',
             "values": value if isinstance(value, str) else f"{value}+0x3"}
 
@@ -104,7 +113,51 @@ class States(unittest.TestCase):
             job = f"{index} {text}"
             inputs += [series(job, key, value) for key, value in {**HEALTHY, changed: to}.items() if value is not None]
             expected += [expectation(job, title, text),
-                         expectation(job, "Proxy health" if title in (PROXY, "Proxy health") else "Cluster health", overall)]
+                         expectation(job, "Proxy health" if title in (PROXY, SERVICES, "Proxy health") else "Cluster health", overall)]
+        self.check(inputs, expected)
+
+    def test_etcd_without_a_list_of_peers(self) -> None:
+        etcd = {key: value for key, value in HEALTHY.items() if key.startswith(("up", "etcd_server", "etcd_mvcc"))} | {"go_info": 1}
+        failures = 'etcd_network_peer_sent_failures_total To="2"'
+        inputs, expected = [], []
+        cases: tuple[tuple[str, float | str | None, str], ...] = (
+            (failures, 9, "Healthy"), (failures, "0+60x3", "Member not scraped"),
+            ('etcd_network_active_peers Remote="2"', 1, "Member not scraped"),
+            ("etcd_server_quota_backend_bytes", None, "Incomplete data"))
+        for job, (changed, to, text) in enumerate(cases):
+            # Two members report the same peer.
+            inputs += [series(str(job), key, value, instance) for key, value in {**etcd, changed: to}.items() if value is not None
+                       for instance in ("a", "b")]
+            expected.append(expectation(str(job), "Cluster health", text))
+        self.check(inputs, expected)
+
+    def test_lag_panels(self) -> None:
+        """Each target is compared with one that advances by 1000 a minute."""
+        inputs, expected = [], []
+        for board, title, metric in (("cluster", "Replication lag", "etcd_server_proposals_committed_total"),
+                                     ("proxy", "Mirror lag", "gatehouse_proxy_cache_revision")):
+            for name, newest, own, lag in (("scraped earlier", "5000+1000x3", "4010+1000x3", 0), ("stuck", "5000+1000x3", "5000+0x3", 1000),
+                                           ("restored", "5000 6000 20 1020", "5000 6000 10 1010", 0),
+                                           ("new", "_ _ 5000 6000", "_ _ 4010 5010", 0)):
+                job = f"{title} {name}"
+                inputs += [series(job, f'{metric} instance="other"', newest), series(job, metric, own)]
+                query = grafana.expand(grafana.panels(board)[title]["targets"][0]["expr"], {"job": job, "instance": "i"})
+                expected.append({"expr": f"sum({query})", "eval_time": "3m", "exp_samples": [{"value": lag}]})
+        self.check(inputs, expected)
+
+    def test_idle_mirrors_that_were_loaded_at_different_revisions(self) -> None:
+        metric = "gatehouse_proxy_cache_revision"
+        query = grafana.expand(grafana.panels("proxy")["Mirror lag"]["targets"][0]["expr"], {"job": "j", "instance": ".*"})
+        self.check([series("j", f'{metric} instance="other"', 5000), series("j", metric, 10)],
+                   [{"expr": f"sum({query})", "eval_time": "3m", "exp_samples": [{"value": 0}]}])
+
+    def test_rare_scrapes(self) -> None:
+        query = grafana.expand(grafana.TILES[SET_UP]["targets"][0]["expr"], {"job": "etcd-.*", "proxy_job": "none"})
+        code, = (code for code, tile in grafana.mappings(SET_UP).items() if tile["text"] == "Scrape at least once a minute")
+        self.check([series("etcd-rare", "up", "1 _ " * 6), series("etcd-often", "up", "1+0x11"), series("etcd-new", "up", "_x9 1 1")],
+                   [{"expr": query, "eval_time": "10m", "exp_samples": [{"labels": '{job="etcd-rare"}', "value": int(code)}]}])
+
+    def check(self, inputs: list[grafana.Json], expected: list[grafana.Json]) -> None:
         file = support.WORK / "states.yml"
         file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": expected}]}))
         done = subprocess.run([support.prometheus_bin() / "promtool", "test", "rules", file], capture_output=True, text=True,

@@ -1,7 +1,7 @@
 {{- $name := include "gatehouse.name" . }}
 {{- if .Values.serviceMonitor.enabled }}
-{{- /* The rules and dashboards recognize members by "etcd" in the job's name and proxies by "gatehouse-proxy", so no job may have both. */}}
-{{- $cluster := printf "%s/%s" .Release.Namespace (include "gatehouse.overriddenName" . | default .Release.Name) | replace "etcd" "Etcd" | replace "gatehouse-proxy" "Gatehouse-proxy" }}
+{{- /* The rules and dashboards recognize members by "etcd" or "gatehouse-member" in the job's name and proxies by "gatehouse-proxy", so no job may have both. */}}
+{{- $cluster := printf "%s/%s" .Release.Namespace (include "gatehouse.overriddenName" . | default .Release.Name) | replace "etcd" "Etcd" | replace "gatehouse-proxy" "Gatehouse-proxy" | replace "gatehouse-member" "Gatehouse-member" }}
 {{- range ternary (list "member" "proxy") (list "member") .Values.proxy.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -19,7 +19,7 @@ spec:
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ eq . "member" | ternary "etcd" "gatehouse-proxy" }}/{{ $cluster }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
-        # Rules that aggregate without "instance" would keep the pods apart, and metrics have their own "endpoint" and "service".
+        # The instance already names the pod, and metrics have their own "endpoint" and "service".
         - {action: labeldrop, regex: pod|endpoint|service}
 {{- end }}
 {{- end }}
