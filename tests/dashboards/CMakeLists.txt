@@ -12,6 +12,11 @@ foreach(name rules schema states shipping prometheus overview)
   set_tests_properties(dashboards/${name} PROPERTIES TIMEOUT 240 LABELS dashboards SKIP_RETURN_CODE 77)
 endforeach()
 
+add_test(NAME dashboards/deployments
+  COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/deployments_test.py
+          --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)
+set_tests_properties(dashboards/deployments PROPERTIES TIMEOUT 1800 LABELS dashboards SKIP_RETURN_CODE 77)
+
 add_test(NAME dashboards/production-soak
   COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/production_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
 set_tests_properties(dashboards/production-soak PROPERTIES TIMEOUT 1200 LABELS dashboards SKIP_RETURN_CODE 77 RUN_SERIAL ON
