@@ -70,6 +70,12 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
                                 list->begin(), list->end(),
                                 [](const auto& mirror) { return mirror->automatic(); }));
                           });
+  registry.computed_gauge(
+      "gatehouse_proxy_mirrors_watched", "Current number of mirrors that serve watchers.", [&] {
+        const auto list = mirrors.list();
+        return double(
+            std::ranges::count_if(*list, [](const auto& each) { return each->watchers() > 0; }));
+      });
   // By name only those of the configuration: the others have the names that clients ask for.
   const auto configured = mirrors.list();
   for (const auto& mirror : *configured) {
@@ -117,6 +123,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
             upstream.table = &shared.endpoints;
             upstream.voucher = shared.voucher.get();
             if (shared.account) upstream.account = &*shared.account;
+            upstream.verifies_account = upstream.first_loop;
             upstream.connection_for = [this](const std::string& address) {
               return connection_for(address);
             };

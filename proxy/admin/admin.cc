@@ -1,5 +1,6 @@
 #include "proxy/admin/admin.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -71,11 +72,19 @@ web::Answer checks_answer(std::string_view check, const std::string& reason, boo
   return answer;
 }
 
-// Alarms do not fail the check: reads still work, and every other proxy has the same cluster.
-std::string alarm_lines(const upstream::Alarms& alarms) {
+// These do not fail the check by themselves, because reads may still work. After an alarm, every
+// other proxy has the same cluster, and clients do not depend on the proxy's --user.
+std::string warning_lines(const upstream::Upstream& upstream) {
+  const upstream::Alarms alarms = upstream.alarms();
   std::string lines;
   if (alarms.no_space) lines += "[!]alarm activated: NOSPACE\n";
   if (alarms.corrupt) lines += "[!]alarm activated: CORRUPT\n";
+  for (std::string& problem : upstream.problems()) {
+    // Part of the text comes from a member, and must not start a line of its own.
+    std::ranges::replace_if(
+        problem, [](unsigned char c) { return c < ' '; }, ' ');
+    lines.append("[!]").append(problem).append("\n");
+  }
   return lines;
 }
 
@@ -141,7 +150,7 @@ std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
   return std::make_unique<ReadCheck>(
       stream, context.upstream, [&context, verbose](const std::string& reason) {
         web::Answer answer = checks_answer("linearizable_read", reason, verbose);
-        if (verbose) answer.body.insert(0, alarm_lines(context.upstream.alarms()));
+        if (verbose) answer.body.insert(0, warning_lines(context.upstream));
         return answer;
       });
 }

@@ -33,7 +33,8 @@ std::unique_ptr<http::StreamHandler> start_livez(http::ServerStream& stream);
 // check_members(): {"health":"true","reason":""} or 503.
 std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& stream,
                                                           const Context& context);
-// The same check, and the proxy is not shutting down. ?verbose lists checks and active alarms.
+// The same check, and the proxy is not shutting down. ?verbose lists the checks, after a line that
+// begins with "[!]" for each active alarm and each of Upstream::problems().
 std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
                                                   const Context& context);
 // A member's response to a GET of the same path.

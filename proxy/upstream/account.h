@@ -1,11 +1,12 @@
 // Account: the user as which the proxy itself asks the members (--user), where the cluster has
 // authentication. Clients' calls go with what they bring; the proxy's own, those of its mirrors,
-// its registration and the member list, go with the token of this account (CallKind::own). There
-// is one from the first time on that a member asks for a name.
+// its registration and the member list, go with the token of this account (CallKind::own). The
+// proxy signs in as soon as a member serves.
 //
 // Thread: any; one for all loops.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,6 +36,20 @@ class Account {
     const MutexLock lock(mutex_);
     token_ = std::move(token);
   }
+  // Records a member's verdict on the name and password: its error, or nothing if it has none.
+  void on_verdict(std::string refusal) {
+    const MutexLock lock(mutex_);
+    refusal_ = std::move(refusal);
+  }
+  // Whether there has been a verdict, and the last one was no refusal.
+  bool verified() const {
+    const MutexLock lock(mutex_);
+    return refusal_ && refusal_->empty();
+  }
+  std::string refusal() const {
+    const MutexLock lock(mutex_);
+    return refusal_.value_or("");
+  }
   // Adds the token, if there is one.
   void sign(rpc::CallOptions& options) const;
 
@@ -50,6 +65,7 @@ class Account {
   const std::string password_;
   mutable Mutex mutex_;
   std::string token_ GUARDED_BY(mutex_);
+  std::optional<std::string> refusal_ GUARDED_BY(mutex_);
 };
 
 }  // namespace gatehouse::upstream

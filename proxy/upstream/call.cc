@@ -283,6 +283,9 @@ void Call::on_finish(const rpc::CallResult& result) {
   const bool free = kept.executed == rpc::Executed::kNo &&
                     (endpoint_->leaving() || (options_.wait_for_ready && !endpoint_->reachable()));
   if (may_repeat(kept) && (free || spend_retry()) && repeat()) return;
+  if (kept.executed == rpc::Executed::kNo && endpoint_->rank() == Rank::kBroken) {
+    kept.status = Status(kept.status.code(), endpoint_->with_advice(kept.status.message()));
+  }
   // The services resume a stream only if it has reached a member, on any of its attempts.
   if (kept.executed == rpc::Executed::kNo) kept.executed = executed_before_;
   handler_.on_finish(kept);

@@ -5,8 +5,13 @@
 #include <string>
 #include <utility>
 
+#include "proxy/upstream/connection_advice.h"
+
 namespace gatehouse::upstream {
 namespace {
+
+constexpr char kLacksApi[] =
+    "the server does not have etcd's API (check that --endpoints has the client port)";
 
 rpc::SubchannelOptions with_verification(rpc::SubchannelOptions options) {
   options.verify_connections = true;
@@ -156,6 +161,24 @@ bool Endpoint::healthy() const {
   return health_.trouble.empty() && !ejected_ && !impaired() && !has_wrong_data();
 }
 
+std::string Endpoint::with_advice(std::string error) const {
+  if (connection_.state() != rpc::ChannelState::kTransientFailure) return error;
+  return with_connection_advice(std::move(error), options_.connection_for(id_.name).tls);
+}
+
+std::string Endpoint::problem() const {
+  if (has_wrong_data()) return fault();
+  if (connection_.state() != rpc::ChannelState::kReady) {
+    return connection_.last_error().ok() ? "it has not accepted a connection yet"
+                                         : connection_error();
+  }
+  if (!health_.trouble.empty()) return "its health check fails: " + health_.trouble;
+  if (!admitted_) return "it has accepted a connection, but has not answered a health check yet";
+  if (lacks_api_) return kLacksApi;
+  if (impaired()) return fault();
+  return ejected_ ? "too many of its calls have failed" : "";
+}
+
 std::string Endpoint::fault() const {
   if (foreign_) {
     const HistoryChoice& choice = upstream_.list_.choice();
@@ -196,7 +219,13 @@ void Endpoint::log_connection_failure() {
     return;
   }
   LOG_WARN_LIMITED(logger_, "cannot connect to a member", {"endpoint", address()}, {"ip", id_.ip},
-                   {"error", connection_.last_error().message()});
+                   {"error", connection_error()});
+}
+
+void Endpoint::set_lacks_api(bool lacks_api) {
+  if (std::exchange(lacks_api_, lacks_api) || !lacks_api || !logs()) return;
+  LOG_WARN_LIMITED(logger_, "cannot connect to a member", {"endpoint", address()}, {"ip", id_.ip},
+                   {"error", kLacksApi});
 }
 
 void Endpoint::tell(debug::Part& part) const {
@@ -204,7 +233,7 @@ void Endpoint::tell(debug::Part& part) const {
   part.add("endpoint", address());
   if (!id_.ip.empty()) part.add("ip", id_.ip);
   part.add("connection", rpc::channel_state_name(connection_.state()))
-      .add("healthy", healthy())
+      .add("healthy", problem().empty())
       .add("ejected", ejected_)
       .add("leads", leads())
       .add("learner", health_.learner)
@@ -216,7 +245,8 @@ void Endpoint::tell(debug::Part& part) const {
       .add("answers_in_us", static_cast<uint64_t>(answer_time_.mean_us()))
       .add("failures_in_a_row", outlier_.failures_in_a_row());
   if (impaired() || has_wrong_data()) part.add("fault", fault());
-  if (!connection_.last_error().ok()) part.add("last_error", connection_.last_error().message());
+  if (!connection_.last_error().ok()) part.add("last_error", connection_error());
+  if (const std::string why = problem(); !why.empty()) part.add("problem", why);
 }
 
 }  // namespace gatehouse::upstream

@@ -98,6 +98,9 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // If it is broken, but has answered another loop since it failed, this skips the backoff and lets
   // calls wait for the new connection.
   void redial_if_reachable();
+  // While attempts to connect fail, this adds the flag to check to an error about them.
+  std::string with_advice(std::string error) const;
+  std::string connection_error() const { return with_advice(connection_.last_error().message()); }
   const ReportedHistory& history() const { return identity_.history; }
 
   // --- The member.
@@ -105,7 +108,10 @@ class Endpoint final : private rpc::Subchannel::Listener {
     return rank_of({connection_.state(), admitted_, probed_, foreign_, ejected_}, health_,
                    executor_.now_ms());
   }
+  // As far as is known. This says nothing about the connection.
   bool healthy() const;
+  // For reports: why it is not connected to a healthy member; empty if it is.
+  std::string problem() const;
   // It is connected and healthy, and no learner.
   bool usable() const { return rank() <= Rank::kRecovering; }
   // The response to the last probe; null if that has failed or was refused.
@@ -174,6 +180,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   Status not_answered(std::string_view why) const;
   void log_fault() const;
   void log_connection_failure();
+  void set_lacks_api(bool lacks_api);
   bool logs() const { return options_.first_loop && !leaving_ && !spare_; }
 
   // endpoint_identity.cc
@@ -238,6 +245,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool admitted_ = false;  // calls have been allowed since the subchannel became ready
   bool probed_ = false;    // a probe has been answered since then
   bool failure_logged_ = false;
+  // The server speaks HTTP/2, but does not know Maintenance.Status. This is only reported.
+  bool lacks_api_ = false;
   std::optional<uint64_t> dialed_ms_;
   uint64_t failed_ms_ = 0;  // when the connection last became broken
   uint64_t since_ms_ = 0;   // when it was connected, or began to serve again

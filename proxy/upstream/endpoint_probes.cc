@@ -16,7 +16,12 @@ namespace {
 constexpr uint64_t kReadMs = 20;
 
 std::string trouble_of(const Status& status) {
-  return status.message().empty() ? status.to_string() : status.message();
+  std::string text = status.message().empty() ? status.to_string() : status.message();
+  // This is the 404 of a web server that speaks HTTP/2, such as a member's metrics port.
+  if (status.code() == StatusCode::kUnimplemented) {
+    text += " (check that --endpoints has the client port)";
+  }
+  return text;
 }
 
 }  // namespace
@@ -150,6 +155,7 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
   } else if (result.status && result.status->leader == 0) {
     result.trouble = "it has no leader";
   }
+  set_lacks_api(status.code() == StatusCode::kUnimplemented);
   probed_ = true;
   return result;
 }

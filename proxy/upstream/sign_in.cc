@@ -42,6 +42,7 @@ void SignIn::on_login(Result<std::string>& token, rpc::Executed executed) {
   if (!token.ok()) {
     if (executed == rpc::Executed::kYes && !is_temporary(token.status())) {
       paused_until_ms_ = upstream_.executor().now_ms() + kPauseMs;
+      account_.on_verdict(token.status().message());
     }
     LOG_WARN_LIMITED(upstream_.logger(), "the members do not let the proxy sign in",
                      {"user", account_.name()}, {"error", token.status().message()});
@@ -50,6 +51,7 @@ void SignIn::on_login(Result<std::string>& token, rpc::Executed executed) {
   if (!authentication_off_ && account_.token().empty()) {
     LOG_INFO(upstream_.logger(), "signed in to the cluster", {"user", account_.name()});
   }
+  account_.on_verdict("");
   account_.set_token(*token);
 }
 

@@ -95,9 +95,9 @@ void Upstream::end_outage_wait() {
 
 Status Upstream::why_unreachable() const {
   const Endpoint& first = **std::ranges::min_element(endpoints_, {}, &Endpoint::spare);
-  const Status& error = first.connection().last_error();
+  const std::string error = first.connection_error();
   return unavailable("gatehouse-proxy: no member is reachable" +
-                     (error.ok() ? "" : ": " + error.message()));
+                     (error.empty() ? "" : ": " + error));
 }
 
 bool Upstream::keeps_streams() {
@@ -189,6 +189,10 @@ void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
   if (endpoint.rank() != Rank::kForeign) {
     // Without a token, Status hides alarms, stalls and the leader.
     if (sign_in_ && Account::is_about_token(status.message())) sign_in_->refresh();
+    // Older etcd releases ask for no token here, so a wrong --user would go unnoticed.
+    if (sign_in_ && status.ok() && options_.verifies_account && !options_.account->verified()) {
+      check_account();
+    }
     lag_monitor_.on_status(endpoint);
   }
   // The name may have gained the address of a better member.
@@ -204,6 +208,23 @@ std::optional<MemberStatus> Upstream::status_of(uint64_t member_id) const {
     if (status != nullptr && status->id == member_id) return *status;
   }
   return std::nullopt;
+}
+
+std::vector<std::string> Upstream::problems() const {
+  std::vector<std::string> found;
+  for (const EndpointList::Name& name : list_.names()) {
+    // As in the metrics, a name is healthy if any of its addresses is.
+    std::string problem;
+    for (const auto& endpoint : endpoints_) {
+      if (endpoint->address() != name.text) continue;
+      problem = endpoint->problem();
+      if (problem.empty()) break;
+    }
+    if (!problem.empty()) found.push_back("member " + name.text + ": " + problem);
+  }
+  const std::string refusal = options_.account != nullptr ? options_.account->refusal() : "";
+  if (!refusal.empty()) found.push_back("the members refuse the proxy's --user: " + refusal);
+  return found;
 }
 
 Alarms Upstream::alarms() const {

@@ -85,6 +85,8 @@ struct Options {
   EndpointTable* table = nullptr;        // outlives the upstream; null: it has a table of its own
   // This loop resolves the names, reports the members' health and polls the voucher's auth revision.
   bool first_loop = true;
+  // Signs in before any call needs the account, so that a wrong password is reported.
+  bool verifies_account = false;
 
   uint64_t longest_probe_ms() const { return std::max(probe_interval_ms, probe_timeout_ms); }
 };
@@ -144,6 +146,8 @@ class Upstream final : private env::TurnEndHook {
   // sign in.
   bool check_account();
 
+  // One sentence for each endpoint that is not healthy, and one if the account is refused.
+  std::vector<std::string> problems() const;
   // As reported by the members that are current.
   Alarms alarms() const;
   // The response to the last probe of this member; empty if there is none.

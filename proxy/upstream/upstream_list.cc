@@ -128,7 +128,7 @@ void Upstream::on_wrong_data(Endpoint& endpoint) {
 void Upstream::export_health() {
   for (const EndpointList::Name& name : list_.names()) {
     const bool healthy = std::ranges::any_of(endpoints_, [&](const auto& endpoint) {
-      return endpoint->address() == name.text && endpoint->connected() && endpoint->healthy();
+      return endpoint->address() == name.text && endpoint->problem().empty();
     });
     metrics_.healthy.with({name.text}).set(healthy ? 1 : 0);
   }
