@@ -114,6 +114,11 @@ Router::Table Router::make_table() {
         kLocalAsCaller,
         {.json_errors = true}},
        [](auto& stream, Route* route) { return route->start_local_services(stream); }},
+      // The location is relative, because a reverse proxy may have added a path.
+      {{{"/"}, kGetOr404, kPublic},
+       [](auto& stream, Route*) {
+         return web::answer_now(stream, web::redirect(stream.request(), "ui"));
+       }},
       // Scripts of other origins may not read the page.
       {{ui::page_paths(), kGetOr404, kPublic},
        [](auto& stream, Route*) {

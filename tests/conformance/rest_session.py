@@ -417,6 +417,7 @@ WRONG_METHOD = {"error": "Method Not Allowed", "message": "Method Not Allowed", 
 
 # Every entry is a difference between the gateways of etcd 3.4.23 (Debian's, the oracle) and 3.7 (the promise).
 ALLOWED = [
+    Allowed("the proxy redirects / to its web page", "GET / an unknown path", "(status|content-type|location|body|x-content-type-options)", ..., ...),
     Allowed("FailedPrecondition is 400 in every release; Debian builds 3.4 with a gateway that says 412",
             ".*", "status", 412, 400),
     Allowed("3.7 answers an unauthenticated call with WWW-Authenticate", ".*", "www-authenticate", ABSENT,
