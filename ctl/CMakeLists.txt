@@ -6,7 +6,7 @@ gatehouse_library(ctl
   SOURCES cli/completion.cc cli/discovery.cc cli/dispatch.cc cli/findings.cc cli/flags.cc cli/go_text.cc cli/help.cc
           cli/invocation.cc cli/json.cc cli/man.cc cli/output.cc cli/process.cc cli/progress.cc cli/statistics.cc
           cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/lease_renewer.cc
-          client/network.cc client/rpc.cc
+          client/network.cc client/proxy_probe.cc client/rpc.cc
           client/session.cc client/tls.cc client/watcher.cc commands/auth.cc commands/check_disk.cc commands/check_load.cc
           commands/backup_commands.cc offline/backup.cc offline/backup_reader.cc
           offline/backup_verify.cc offline/backup_prune.cc

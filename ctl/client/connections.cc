@@ -10,6 +10,7 @@
 #include "ctl/cli/json.h"
 #include "ctl/client/join_probe.h"
 #include "ctl/client/network.h"
+#include "ctl/client/proxy_probe.h"
 #include "ctl/client/tls.h"
 #include "etcd/errors.h"
 
@@ -21,6 +22,8 @@ constexpr uint64_t kRetryMs = 25;
 // --dial-timeout ends with the TCP connection. On a long link, TLS and HTTP/2 take longer than
 // that.
 constexpr uint64_t kHandshakesMs = 10'000;
+// When a call is this late, a proxy is asked why, so that the answer is there by the deadline.
+constexpr uint64_t kLateMs = 500;
 constexpr size_t kReadAhead = 16;  // messages
 // Servers refuse more pings than one in ten seconds; Go's library has that minimum built in.
 constexpr uint64_t kMinKeepaliveMs = 10'000;
@@ -62,6 +65,7 @@ class Connections::Loop final : public wire::Subchannel::Listener {
     std::unique_ptr<wire::Subchannel> other;
     bool other_way = false;
     std::unique_ptr<JoinProbe> join_probe;  // from a failure until it is connected
+    std::unique_ptr<ProxyProbe> proxy_probe;  // once a call has been late
   };
 
   Endpoint make_endpoint(const std::string& text);
@@ -104,6 +108,8 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     if (!chosen) return;
     endpoint_ = *chosen;
     timer_.cancel();
+    const uint64_t limit_ms = plan_.timeout_ms.value_or(plan_.max_silence_ms);
+    if (limit_ms != 0) late_timer_.arm(std::min(kLateMs, limit_ms / 2));
     wire::CallOptions options;
     options.metadata = plan_.metadata;
     options.deadline_ms = deadline_ms_;
@@ -154,16 +160,33 @@ class Connections::Loop::Running final : private wire::ClientHandler {
       look_for_endpoint(kRetryMs);
       return;
     }
+    const Endpoint& endpoint = loop_.endpoints_[endpoint_];
+    if (status.code() == StatusCode::kDeadlineExceeded && !answered_ && endpoint.proxy_probe &&
+        !endpoint.proxy_probe->reason().empty()) {
+      return loop_.end(
+          call_, Status(status.code(), "context deadline exceeded: the proxy " + endpoint.text +
+                                           " is not ready: " + endpoint.proxy_probe->reason()));
+    }
     if (status.code() != StatusCode::kDeadlineExceeded || result.executed == wire::Executed::kYes) {
       return loop_.end(call_, status);
     }
     const char* const silent = plan_.path.ends_with("/Authenticate")
                                    ? " does not answer the login, which needs a quorum"
                                    : " does not answer";
-    const std::string why = result.executed == wire::Executed::kNo
-                                ? loop_.reasons()
-                                : ": " + loop_.endpoints_[endpoint_].text + silent;
+    const std::string why =
+        result.executed == wire::Executed::kNo ? loop_.reasons() : ": " + endpoint.text + silent;
     loop_.end(call_, Status(status.code(), "context deadline exceeded" + why));
+  }
+
+  void on_late() {
+    // A call that has ended is destroyed only at the end of the turn.
+    if (!inner_ || answered_ || call_->over()) return;
+    Endpoint& endpoint = loop_.endpoints_[endpoint_];
+    if (!endpoint.proxy_probe) {
+      endpoint.proxy_probe =
+          std::make_unique<ProxyProbe>(endpoint.text, loop_.options_.tls, loop_.dial_ms_);
+    }
+    endpoint.proxy_probe->ask();
   }
 
   void look_for_endpoint(uint64_t ms) {
@@ -206,6 +229,7 @@ class Connections::Loop::Running final : private wire::ClientHandler {
   bool answered_ = false;
   bool paused_ = false;
   env::Timer timer_;  // while it waits for an endpoint
+  env::Timer late_timer_{network_loop(), [this] { on_late(); }};
 };
 
 Connections::Loop::Loop(ClientOptions options, std::shared_ptr<const tls::Context> tls)

@@ -64,6 +64,21 @@ Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials
   return Status(response.status().code(), explain_tls_error(response.status().message(), tls));
 }
 
+std::unique_ptr<net::TcpDialer> make_http_dialer(const std::string& endpoint,
+                                                 const Credentials& tls, uint64_t timeout_ms) {
+  net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
+  dialing.timeout_ms = timeout_ms;
+  if (takes_tls(endpoint, tls)) {
+    dialing.make_tls =
+        [tls, endpoint](const std::string& /*host*/) -> Result<std::unique_ptr<tls::Engine>> {
+      const auto context = make_tls_context(tls, "http/1.1");
+      GATEHOUSE_RETURN_IF_ERROR(context.status());
+      return start_tls(*context, tls, endpoint);
+    };
+  }
+  return std::make_unique<net::TcpDialer>(network_loop(), std::move(dialing));
+}
+
 Status try_connecting(const std::string& url) {
   constexpr uint64_t kConnectTimeoutMs = 2'000;
   const Result<net::Address> address = net::parse_address(url);

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <chrono>
+#include <memory>
 #include <string>
 
 #include "common/base/result.h"
 #include "common/httpio/one_request.h"
+#include "common/net/tcp_dialer.h"
 #include "ctl/client/tls.h"
 
 namespace gatehouse::ctl {
@@ -17,6 +19,10 @@ Result<httpio::Response> http_ask(const std::string& endpoint, const Credentials
                                   std::chrono::nanoseconds timeout = {});
 Result<httpio::Response> http_get(const std::string& endpoint, const Credentials& tls,
                                   const std::string& path);
+
+// For requests that must not block. Only on the network's thread.
+std::unique_ptr<net::TcpDialer> make_http_dialer(const std::string& endpoint,
+                                                 const Credentials& tls, uint64_t timeout_ms);
 
 // The resident memory of the process behind an endpoint, in bytes, as its metrics say.
 Result<double> process_memory(const std::string& endpoint, const Credentials& tls);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "ctl/client/http_get.h"
 #include "ctl/client/network.h"
 
 namespace gatehouse::ctl {
@@ -12,18 +13,8 @@ JoinProbe::JoinProbe(const gatehouse::rpc::Subchannel& channel, const Credential
     : channel_(channel),
       uses_tls_(takes_tls(channel.address(), tls)),
       timeout_ms_(timeout_ms),
+      dialer_(make_http_dialer(channel.address(), tls, timeout_ms)),
       timer_(network_loop(), [this] { poll(); }) {
-  net::TcpDialerOptions dialing{.proxy_variable = net::ProxyVariable::kHttps};
-  dialing.timeout_ms = timeout_ms;
-  if (uses_tls_) {
-    dialing.make_tls = [tls, address = channel.address()](
-                           const std::string& /*host*/) -> Result<std::unique_ptr<tls::Engine>> {
-      const auto context = make_tls_context(tls, "http/1.1");
-      GATEHOUSE_RETURN_IF_ERROR(context.status());
-      return start_tls(*context, tls, address);
-    };
-  }
-  dialer_ = std::make_unique<net::TcpDialer>(network_loop(), std::move(dialing));
   poll();
 }
 
