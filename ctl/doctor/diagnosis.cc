@@ -7,22 +7,15 @@
 
 #include "ctl/doctor/exposure.h"
 #include "ctl/doctor/sides.h"
+#include "ctl/doctor/thresholds.h"
 #include "ctl/doctor/trust.h"
 
 namespace gatehouse::ctl {
 namespace {
 
 constexpr double kSecondsPerDay = 86'400;
-constexpr double kExpiryNoteDays = 30;
-constexpr double kExpiryProblemDays = 7;
-constexpr double kQuotaNoteShare = 0.7;
-constexpr double kQuotaProblemShare = 0.9;
-constexpr double kSyncNoteSeconds = 0.016;  // bounds of the histogram's buckets
-constexpr double kSyncProblemSeconds = 0.512;
 constexpr double kMinSyncSamples = 100;
 constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
-constexpr double kWorthDefragBytes = 100e6;
-constexpr double kMaxBackupAgeSeconds = 60;
 constexpr double kMaxSnapshotFailures = 1;
 constexpr char kRestoreQuorum[] =
     "start or reconnect the missing members. If their data is lost, do not start them on empty "
@@ -48,6 +41,15 @@ std::string time_text(double seconds) {
 double quota_of(const SurveyedMember& member) {
   return member.metrics.value("etcd_server_quota_backend_bytes")
       .value_or(member.status ? static_cast<double>(member.status->dbsizequota()) : 0);
+}
+
+// Free space below this is low. `free` is a sample of gatehouse_disk_free_bytes.
+double low_mark_of(const SurveyedMember& member, const MetricsPage::Sample& free) {
+  for (const MetricsPage::Sample& size : member.metrics.samples("gatehouse_disk_size_bytes")) {
+    if (size.labels != free.labels) continue;
+    return std::clamp(kDiskLowShare * size.value, kDiskLowMinBytes, kDiskLowMaxBytes);
+  }
+  return kDiskLowMaxBytes;
 }
 
 std::string peer_url_list(const SurveyedMember& member) {
@@ -83,6 +85,7 @@ class Diagnosis {
   std::vector<Finding> run(double now_unix_s) {
     findings_ = diagnose_conditions(survey_);
     check_endpoints();
+    check_proxies();
     if (!members_.empty()) {
       check_quorum();
       check_members();
@@ -161,10 +164,39 @@ class Diagnosis {
         problem("endpoints", failure.endpoint + " is " + failure.error.message(), kLetItJoin);
       } else if (failure.leaderless) {
         problem("quorum", failure.endpoint + " is running but has no leader", quorum_remedy());
-      } else {
-        problem("endpoints", failure.endpoint + ": " + failure.error.message(),
-                "check the address, the TLS flags and the server's log, or add other members to "
-                "--endpoints");
+      } else if (!is_proxy_without_members(failure.endpoint)) {
+        const std::string& error = failure.error.message();
+        problem("endpoints", failure.endpoint + ": " + error,
+                error.find("connection refused") != std::string::npos
+                    ? "nothing listens there. Start the server, or correct the address in "
+                      "--endpoints"
+                    : "check the address, the TLS flags and the server's log, or add other "
+                      "members to --endpoints");
+      }
+    }
+  }
+
+  bool is_proxy_without_members(const std::string& endpoint) const {
+    return std::ranges::any_of(survey_.proxies, [&](const Survey::Proxy& proxy) {
+      return proxy.endpoint == endpoint && !proxy.ready && !proxy.problems.members.empty();
+    });
+  }
+
+  void check_proxies() {
+    for (const Survey::Proxy& proxy : survey_.proxies) {
+      const bool cut_off = is_proxy_without_members(proxy.endpoint);
+      for (const std::string& member : proxy.problems.members) {
+        findings_.push_back({cut_off ? Verdict::kProblem : Verdict::kNote, "proxy",
+                             proxy.endpoint + " cannot use " + member,
+                             member.ends_with("connection refused")
+                                 ? "nothing listens there. Start the member, or correct the "
+                                   "address in the proxy's --endpoints"
+                                 : "repair the member or the path to it, or correct the proxy's "
+                                   "flags and restart it"});
+      }
+      if (!proxy.problems.user.empty()) {
+        problem("proxy", proxy.endpoint + ": " + proxy.problems.user,
+                "correct the proxy's --user and its password, or create that user");
       }
     }
   }
@@ -299,22 +331,23 @@ class Diagnosis {
       }
       const double p99 = member.metrics.quantile(sync_metric, 0.99).value_or(0);
       slowest = std::max(slowest, p99);
-      if (p99 > kSyncNoteSeconds &&
+      if (p99 > kFsyncWarningSeconds &&
           member.metrics.value(sync_metric + "_count") >= kMinSyncSamples) {
         findings_.push_back(
-            {p99 > kSyncProblemSeconds ? Verdict::kProblem : Verdict::kNote, "disks",
+            {p99 > kFsyncCriticalSeconds ? Verdict::kProblem : Verdict::kNote, "disks",
              member.name + ": WAL sync p99 is about " + rounded(p99 * 1000) + " ms",
              "run check disk on its host; give the WAL a faster or dedicated disk"});
       }
       least_free = std::min(least_free, check_free_space(member));
     }
     if (slowest == 0 && std::isinf(least_free)) return;
-    otherwise_ok("disks",
-                 (slowest == 0 ? "no WAL syncs yet"
-                               : "WAL sync p99 within " + rounded(slowest * 1000) + " ms") +
-                     (slowest > kSyncNoteSeconds ? " (too few syncs to judge)" : "") +
-                     (std::isinf(least_free) ? "; free space is not reported"
-                                             : "; at least " + size_text(least_free) + " free"));
+    otherwise_ok(
+        "disks",
+        (slowest == 0 ? "no WAL syncs yet"
+                      : "WAL sync p99 within " + rounded(std::ceil(slowest * 1000)) + " ms") +
+            (slowest > kFsyncWarningSeconds ? " (too few syncs to judge)" : "") +
+            (std::isinf(least_free) ? "; free space is not reported"
+                                    : "; at least " + size_text(least_free) + " free"));
   }
 
   // Returns the least that it has seen.
@@ -326,11 +359,14 @@ class Diagnosis {
       const bool has_database = disk.label("directory") == "data" && member.status;
       const double needed =
           kDiskHeadroomBytes + (has_database ? static_cast<double>(member.status->dbsize()) : 0);
-      if (disk.value >= needed) continue;
-      problem("disks",
-              member.name + ": " + size_text(disk.value) + " free for its " +
-                  disk.label("directory") + " directory",
-              "free or add space until at least " + size_text(needed) + " is available");
+      const double low = low_mark_of(member, disk);
+      if (disk.value >= std::max(needed, low)) continue;
+      findings_.push_back({disk.value < std::min(needed, low) ? Verdict::kProblem : Verdict::kNote,
+                           "disks",
+                           member.name + ": " + size_text(disk.value) + " free for its " +
+                               disk.label("directory") + " directory",
+                           "free or add space until at least " + size_text(std::max(needed, low)) +
+                               " is available"});
       break;  // both are usually on one disk
     }
     return least;
@@ -356,7 +392,7 @@ class Diagnosis {
     for (const SurveyedMember& member : members_) {
       if (!member.status) continue;
       const auto size = static_cast<double>(member.status->dbsize());
-      const double unused = size - static_cast<double>(member.status->dbsizeinuse());
+      const auto in_use = static_cast<double>(member.status->dbsizeinuse());
       const double quota = quota_of(member);
       const double share = quota > 0 ? size / quota : 0;
       std::string text = size_text(size);
@@ -365,12 +401,12 @@ class Diagnosis {
         largest = size;
         summary = "the largest database takes " + text;
       }
-      const bool fragmented = unused > size / 2;
-      if (share < kQuotaNoteShare && !(fragmented && unused > kWorthDefragBytes)) continue;
+      const bool fragmented = in_use < kFragmentedShare * size;
+      if (share <= kQuotaWarningShare && !(fragmented && in_use > kFragmentedMinBytes)) continue;
       findings_.push_back(
-          {share >= kQuotaProblemShare ? Verdict::kProblem : Verdict::kNote, "quota",
+          {share > kQuotaCriticalShare ? Verdict::kProblem : Verdict::kNote, "quota",
            member.name + ": " + text,
-           fragmented ? "run defrag on this member to free " + size_text(unused)
+           fragmented ? "run defrag on this member to free " + size_text(size - in_use)
                       : "run du, compaction and defrag, and if necessary delete keys or raise "
                         "--quota-backend-bytes, as in docs/recovery.md#full-quota"});
     }
@@ -410,7 +446,7 @@ class Diagnosis {
     const std::string text = restorable ? "the last restorable point is " + time_text(age) + " old"
                                         : "nothing is restorable yet";
     const char* const remedy = "look for \"backup failed\" in the members' logs";
-    if (age > kMaxBackupAgeSeconds) return problem("backup", text, remedy);
+    if (age > kBackupStaleSeconds) return problem("backup", text, remedy);
     if (!failing.empty()) {
       return problem("backup",
                      text + "; every new snapshot of " + failing +
@@ -457,14 +493,13 @@ class Diagnosis {
     for (const auto& [left, what, note_only] : soonest_first) {
       const std::string text = what + (left > 0 ? " expires in " + time_text(left)
                                                 : " expired " + time_text(-left) + " ago");
-      if (left > kExpiryNoteDays * kSecondsPerDay) return otherwise_ok("certificates", text);
-      findings_.push_back({!note_only && left < kExpiryProblemDays * kSecondsPerDay
-                               ? Verdict::kProblem
-                               : Verdict::kNote,
-                           "certificates", text,
-                           std::string("renew it and replace the file, without a restart, as in ") +
-                               (left > 0 ? "docs/credentials.md#renew-certificates"
-                                         : "docs/credentials.md#expired-certificates")});
+      if (left >= kExpiryWarningSeconds) return otherwise_ok("certificates", text);
+      findings_.push_back(
+          {!note_only && left < kExpiryCriticalSeconds ? Verdict::kProblem : Verdict::kNote,
+           "certificates", text,
+           std::string("renew it and replace the file, without a restart, as in ") +
+               (left > 0 ? "docs/credentials.md#renew-certificates"
+                         : "docs/credentials.md#expired-certificates")});
     }
     if (!members_.empty()) otherwise_ok("certificates", "none seen");
   }

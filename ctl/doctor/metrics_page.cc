@@ -71,9 +71,15 @@ std::optional<double> MetricsPage::quantile(const std::string& histogram, double
   const double count = value(histogram + "_count").value_or(0);
   std::optional<double> bound;
   if (count <= 0) return bound;
+  double below = 0;
   for (const Sample& bucket : samples(histogram + "_bucket")) {
-    if (const std::optional<double> upper = finite_number(bucket.label("le"))) bound = upper;
-    if (bucket.value >= count * rank) break;
+    const std::optional<double> upper = finite_number(bucket.label("le"));
+    if (!upper) break;
+    if (bucket.value >= count * rank) {
+      return std::lerp(bound.value_or(0), *upper, (count * rank - below) / (bucket.value - below));
+    }
+    bound = upper;
+    below = bucket.value;
   }
   return bound;
 }

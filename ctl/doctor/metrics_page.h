@@ -27,7 +27,7 @@ class MetricsPage {
   std::span<const Sample> samples(const std::string& name) const;
   // Of the first sample.
   std::optional<double> value(const std::string& name) const;
-  // The upper bound of the bucket that holds this quantile, or the last finite bound. Nothing for a
+  // Interpolated within its bucket, as by Prometheus, or the last finite bound. Nothing for a
   // histogram without observations.
   std::optional<double> quantile(const std::string& histogram, double rank) const;
 

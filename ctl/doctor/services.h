@@ -1,4 +1,4 @@
-// The part of doctor that looks for lost hosts, and for the services that they leave unserved.
+// The part of doctor that looks for lost hosts, and for services without a healthy instance.
 #pragma once
 
 #include <vector>
@@ -8,7 +8,7 @@
 
 namespace gatehouse::ctl {
 
-// Adds nothing if no host is lost, or if the records cannot be read.
+// Adds nothing if there are none, or if the records cannot be read.
 void check_services(Client& client, std::vector<Finding>& findings);
 
 }  // namespace gatehouse::ctl

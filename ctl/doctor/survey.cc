@@ -33,6 +33,7 @@ struct EndpointProbe {
   etcdserverpb::StatusResponse status;
   bool proxy = false;
   MetricsPage metrics;  // of a proxy: its own
+  std::optional<Survey::Proxy> readiness;  // of a proxy
   bool joining = false;
   std::vector<etcd::Condition> conditions;
 };
@@ -102,6 +103,10 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
     probe.proxy = page.ok() && page->status == 200;
     if (page.ok() && !probe.proxy) page = http_get(endpoint, tls, "/metrics");
     if (page.ok() && page->status == 200) probe.metrics = MetricsPage(page->body);
+    if (!probe.proxy) return;
+    const Result<httpio::Response> ready = http_get(endpoint, tls, kVerboseReadinessPath);
+    if (!ready.ok()) return;
+    probe.readiness = {endpoint, ready->status == 200, parse_proxy_problems(ready->body)};
   });
   options.endpoints = {endpoint};
   options.dial_timeout = std::max(options.dial_timeout, options.command_timeout);  // for the login
@@ -151,6 +156,14 @@ void adopt_relayed(const transcode::JsonValue& entry, SurveyedMember& member) {
   member.history = entry["history"]["description"].text();
 }
 
+// The member's own client URL, if a proxy has added it to this body.
+std::string relayed_url(const std::string& body, const SurveyedMember& member) {
+  for (const transcode::JsonValue& entry : relayed_entries(body)) {
+    if (entry["id"].text() == std::to_string(member.id)) return entry["url"].text();
+  }
+  return "";
+}
+
 // Whether the server that sent this body has failed to reach the member.
 bool reports_failure(const std::string& body, const SurveyedMember& member) {
   return std::ranges::any_of(relayed_entries(body), [&](const auto& entry) {
@@ -165,6 +178,7 @@ class Surveyor {
   Survey run() {
     probe_all(options_.endpoints);
     for (const EndpointProbe& probe : probes_) {
+      if (probe.readiness) survey_.proxies.push_back(*probe.readiness);
       if (probe.error.ok()) continue;
       survey_.failures.push_back(
           {probe.endpoint, probe.error, is_leaderless(probe), probe.joining});
@@ -297,7 +311,7 @@ class Surveyor {
         }
         return;
       }
-      if (is_its(probe) || (urls_are_hidden_ && !probe.client)) {
+      if (is_its(probe)) {
         member.joining = probe.joining;
         member.error =
             probe.client ? "another member answers at " + probe.endpoint : probe.error.message();
@@ -345,11 +359,38 @@ class Surveyor {
     return answer.ok() && answer->status == 200 ? answer->body : std::string();
   }
 
+  // The member list has not said which of the proxy's endpoints is which member, but its page does.
+  void assign_failed_probes(const std::string& page) {
+    std::vector<const EndpointProbe*> failed;
+    for (const EndpointProbe& probe : probes_) {
+      if (!probe.client && !probe.proxy) failed.push_back(&probe);
+    }
+    for (SurveyedMember& member : survey_.members) {
+      const std::string url = relayed_url(page, member);
+      const auto own = std::ranges::find_if(
+          failed, [&](const EndpointProbe* probe) { return same_address(url, probe->endpoint); });
+      if (member.status || own == failed.end()) continue;
+      member.joining = (*own)->joining;
+      member.error = (*own)->error.message();
+      failed.erase(own);
+    }
+    // The proxy may know members by other addresses than they advertise.
+    std::string errors;
+    for (const EndpointProbe* probe : failed) {
+      errors.append(errors.empty() ? "" : "; ").append(probe->error.message());
+    }
+    for (SurveyedMember& member : survey_.members) {
+      if (errors.empty() || member.status || !member.error.empty()) continue;
+      member.error = "its address is unknown, and these endpoints of the proxy fail: " + errors;
+    }
+  }
+
   // A Gatehouse member or proxy may reach members that this host cannot.
   void ask_entry_for_statuses() {
     auto& members = survey_.members;
     if (has_every_status()) return;
     const std::string page = members_page(*survey_.entry);
+    if (urls_are_hidden_) assign_failed_probes(page);
     for (SurveyedMember& member : members) {
       for (const auto& entry : relayed_entries(page)) adopt_relayed(entry, member);
       if (reports_failure(page, member) && member.error.empty())

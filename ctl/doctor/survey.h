@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "ctl/client/proxy_probe.h"
 #include "ctl/client/rpc.h"
 #include "ctl/doctor/certificates.h"
 #include "ctl/doctor/metrics_page.h"
@@ -47,6 +48,12 @@ struct Survey {
     bool joining = false;
   };
 
+  struct Proxy {
+    std::string endpoint;
+    bool ready = false;
+    ProxyProblems problems;
+  };
+
   struct Reported {
     std::string who;  // a member's name, or an endpoint that is not listed
     etcd::Condition condition;
@@ -60,6 +67,7 @@ struct Survey {
   std::vector<Reported> conditions;
   std::vector<SurveyedMember> members;  // empty if no endpoint listed them
   std::vector<Failure> failures;        // of --endpoints, except those reported with a member
+  std::vector<Proxy> proxies;           // those among --endpoints
   std::shared_ptr<Client> entry;        // of the endpoint that listed the members
   bool quorum_confirmed = false;        // by a read; tried only if some member has no status
   std::vector<Expiry> expiries;

@@ -82,6 +82,11 @@ TEST_F(DiagnosisTest, LagDisksAndQuota) {
   EXPECT_EQ(on("lag"), "problem: m2 is 40 or more entries behind");
   set_metrics(1, "gatehouse_disk_free_bytes{directory=\"data\"} 9e+08\n");
   EXPECT_EQ(on("disks"), "problem: m2: 900 MB free for its data directory");
+  const std::string large_disk = "gatehouse_disk_size_bytes{directory=\"data\"} 1e11\n";
+  set_metrics(1, large_disk + "gatehouse_disk_free_bytes{directory=\"data\"} 2e9\n");
+  EXPECT_EQ(on("disks"), "note: m2: 2.0 GB free for its data directory");
+  set_metrics(1, large_disk + "gatehouse_disk_free_bytes{directory=\"data\"} 3e9\n");
+  EXPECT_TRUE(on("disks").starts_with("ok"));
   set_metrics(1, R"(# HELP a comment
 broken{le="
 etcd_disk_wal_fsync_duration_seconds_bucket{le="0.008"} 950
@@ -89,8 +94,14 @@ etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 995
 etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
 etcd_disk_wal_fsync_duration_seconds_count 1000
 etcd_server_quota_backend_bytes 1.1e9)");
+  EXPECT_EQ(on("disks"), "note: m2: WAL sync p99 is about 911 ms");
+  EXPECT_EQ(on("quota"), "note: m2: 1.0 GB of 1.1 GB (91%)");
+  set_metrics(1, R"(etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 0
+etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
+etcd_disk_wal_fsync_duration_seconds_count 1000
+etcd_server_quota_backend_bytes 1.04e9)");
   EXPECT_EQ(on("disks"), "problem: m2: WAL sync p99 is about 1024 ms");
-  EXPECT_EQ(on("quota"), "problem: m2: 1.0 GB of 1.1 GB (91%)");
+  EXPECT_EQ(on("quota"), "problem: m2: 1.0 GB of 1.0 GB (96%)");
 }
 
 TEST_F(DiagnosisTest, NamesQuotasThatDiffer) {
@@ -127,8 +138,10 @@ TEST_F(DiagnosisTest, BackupAgeIsTheLowestOfTheEnabledMembers) {
 TEST_F(DiagnosisTest, CertificatesAreJudgedByTimeLeft) {
   survey_.expiries = {{"a", 86'400.0 * 90}};
   EXPECT_EQ(on("certificates"), "ok: a expires in 90 days");
-  survey_.expiries.push_back({"b", 86'400.0 * 20});
-  EXPECT_EQ(on("certificates"), "note: b expires in 20 days");
+  survey_.expiries.push_back({"b", 86'400.0 * 13});
+  EXPECT_EQ(on("certificates"), "note: b expires in 13 days");
+  survey_.expiries.push_back({"d", 3600.0 * 23});
+  EXPECT_EQ(on("certificates"), "problem: d expires in 23 hours");
   survey_.expiries.push_back({"c", -10'800});
   EXPECT_EQ(on("certificates"), "problem: c expired 3 hours ago");
 }

@@ -74,7 +74,16 @@ class Doctor(DoctorCase):
         member = self.users(kind=self.kind, tls=tls).member
         found = self.doctor(member.client_url, f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")
         for what in (member.client_url, "--cacert", "--cert"):
-            self.assertRegex(found, f"problem certificates: .*{what}.* expires in (48 hours|2 days)")
+            self.assertRegex(found, f"note certificates: .*{what}.* expires in (48 hours|2 days)")
+
+
+class Services(DoctorCase):
+    def test_a_service_is_down_if_no_instance_is_healthy(self):
+        users = self.users()
+        for path, state in (("web/a", "failing"), ("api/a", "failing"), ("old/a", "drained")):
+            users.put(f"/skydns-status/local/cluster/{path}", json.dumps({"address": "10.0.0.1", "state": state}))
+        users.put("/skydns/local/cluster/api/b", json.dumps({"host": "10.0.0.2"}))
+        self.assertIn("note services: no registered instance: web.cluster.local", self.doctor(users.member.endpoint).splitlines())
 
 
 class OwnMetrics(DoctorCase):

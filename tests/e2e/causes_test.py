@@ -1,0 +1,126 @@
+#!/usr/bin/env tests/python
+"""When a proxy cannot use its members, the tool, /readyz?verbose, the log, /debug/upstreams and doctor each name the cause."""
+
+import concurrent.futures
+import json
+import re
+
+from tests.e2e import support
+from tests.lib import certificates, cluster, etcd_rest
+from tests.lib.cluster import wait_for
+from tests.lib.etcd_grpc import grpc
+
+
+def tool(server: object, *words: str) -> cluster.Completed:
+    return cluster.try_ctl(server, *words, program=cluster.GATEHOUSECTL)
+
+
+def readiness(proxy: cluster.Proxy) -> tuple[int, str]:
+    status, body = cluster.http_get(proxy.port, "/readyz?verbose")
+    return status, body.decode()
+
+
+def upstreams(proxy: cluster.Proxy) -> list[dict[str, object]]:
+    return json.loads(cluster.http_get(proxy.port, "/debug/upstreams")[1])["items"]
+
+
+def problems(server: object, *flags: str) -> list[dict[str, str]]:
+    return [each for each in json.loads(tool(server, "doctor", "-w", "json", *flags).stdout) if each["verdict"] == "problem"]
+
+
+class Causes(support.Case):
+    kind = cluster.OURS
+
+    def members(self, size: int = 1, tls: certificates.Certificates | None = None) -> cluster.EtcdCluster:
+        return self.enterContext(cluster.EtcdCluster(size, kind=self.kind, tls=tls, flags=["--bcrypt-cost=4"]))
+
+    def check_cause(self, proxy: cluster.Proxy, cause: str) -> None:
+        wait_for(lambda: re.search(rf"(?m)^\[!\]member {proxy.upstream[0]}: .*{cause}", readiness(proxy)[1]), f"{cause} in /readyz")
+        self.assertEqual(readiness(proxy)[0], 503)
+        wait_for(lambda: re.search(f'"level":"warn".*{cause}', proxy.log()), f"{cause} in the log")
+        wait_for(lambda: all(re.search(cause, each.get("problem", "")) for each in upstreams(proxy)), f"{cause} on every loop")
+        self.assertEqual({each["healthy"] for each in upstreams(proxy)}, {False})
+        for words in (("get", "k"), ("put", "k", "v"), ("--user=root:pw", "member", "list")):
+            self.assertRegex(tool(proxy, "--command-timeout=2s", *words).stderr, f"Error: context deadline exceeded: .*{cause}")
+        (found,) = problems(proxy, "--command-timeout=1s")
+        self.assertRegex(found["text"], f"cannot use member {proxy.upstream[0]}: .*{cause}")
+
+    def test_a_wrong_port_scheme_or_certificate(self) -> None:
+        tls, other = (certificates.make(self.scratch()) for _ in range(2))
+        secure, plain = self.members(tls=tls)[0], self.members()[0]
+        trust, identity = f"--cacert={tls.ca}", [f"--cert={tls.cert}", f"--key={tls.key}"]
+        mistakes = [
+            (f"127.0.0.1:{cluster.free_port()}", [], "connection refused"),
+            (f"127.0.0.1:{plain.health_port}", [], "--endpoints has the client port"),
+            (f"http://{secure.endpoint}", [trust, *identity], "https:// if that uses TLS"),
+            (f"https://{plain.endpoint}", [trust, *identity], "http:// unless that uses TLS|the scheme in --endpoints"),
+            (secure.client_url, [f"--cacert={other.ca}", *identity], "unknown authority.*--cacert"),
+            (secure.client_url, [trust], "--cert and --key"),
+            (secure.client_url, [trust, f"--cert={other.cert}", f"--key={other.key}"], "--cert and --key")]
+        # The long wait keeps a slow machine within the time in which calls are held.
+        proxies = [self.proxy([endpoint], "--outage-wait=1h", *flags) for endpoint, flags, _ in mistakes]
+        with concurrent.futures.ThreadPoolExecutor(len(proxies)) as pool:
+            list(pool.map(self.check_cause, proxies, [f"({cause})" for _, _, cause in mistakes]))
+
+        impatient = self.proxy([f"http://{secure.endpoint}"], "--outage-wait=0")
+        self.assert_logs(impatient, "cannot connect to a member")
+        self.assertRegex(tool(impatient, "put", "k", "v").stderr, "code = Unavailable .*https:// if that uses TLS")
+
+    def test_a_wrong_user(self) -> None:
+        member = self.members()[0]
+        for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
+            cluster.ctl(member, *words)
+        proxy = self.proxy([member.endpoint], "--user=app:secret")
+        self.assertIn("authentication failed", self.assert_logs(proxy, "the members do not let the proxy sign in"))
+        status, body = readiness(proxy)
+        self.assertEqual(status, 200, "clients have their own users")
+        self.assertRegex(body, r"^\[!\].*--user: etcdserver: authentication failed")
+        (found,) = problems(proxy, "--user=root:pw")
+        self.assertRegex(found["text"], "--user: etcdserver: authentication failed")
+        cluster.ctl(member, "--user=root:pw", "user", "add", "app:secret")
+        wait_for(lambda: readiness(proxy) == (200, "[+]linearizable_read ok\nok\n"), "the proxy to sign in")
+
+    def test_members_that_are_down(self) -> None:
+        members = self.members(3)
+        # This proxy hides the members' URLs.
+        proxy = self.proxy(members.endpoints, f"--advertise-client-url=http://127.0.0.1:{cluster.free_port()}")
+        wait_for(lambda: readiness(proxy) == (200, "[+]linearizable_read ok\nok\n"), "nothing to be reported")
+        self.assertEqual(problems(proxy), [])
+
+        for member in members[1:]:
+            member.kill()
+        silent = [each["text"] for each in problems(proxy, "--command-timeout=2s") if "does not answer" in each["text"]]
+        self.assertEqual(silent, [f"{each.name} does not answer: context deadline exceeded: dial {each.endpoint}: connection refused"
+                                  for each in members[1:]])
+
+        members[0].kill()
+        wait_for(lambda: all("refused" in each.get("problem", "") for each in upstreams(proxy)), "every loop to notice")
+        self.assertEqual({each["healthy"] for each in upstreams(proxy)}, {False})
+        found = problems(proxy, "--command-timeout=1s")
+        self.assertEqual([each["text"] for each in found],
+                         [f"{proxy.endpoint} cannot use member {each}: dial {each}: connection refused" for each in members.endpoints])
+        found += problems(members, "--command-timeout=1s")
+        self.assertEqual([each["advice"].startswith("nothing listens there") for each in found], [True] * 6)
+
+
+class WithoutMembers(support.Case):
+    def test_another_grpc_server_is_not_healthy(self) -> None:
+        other, address = grpc.server(concurrent.futures.ThreadPoolExecutor(1)), f"127.0.0.1:{cluster.free_port()}"
+        other.add_insecure_port(address)
+        other.start()
+        self.addCleanup(other.stop, None)
+        proxy = self.proxy([address])
+        self.assert_logs(proxy, "does not have etcd's API")
+        wait_for(lambda: f"[!]member {address}: the server does not have etcd's API" in readiness(proxy)[1], "the cause in /readyz")
+        self.assertEqual({each["healthy"] for each in upstreams(proxy)}, {False})
+        self.assertEqual(support.total(support.metrics(proxy.port), "gatehouse_proxy_upstream_healthy"), 0)
+
+    def test_the_root_path_leads_to_the_page(self) -> None:
+        proxy = self.proxy([f"127.0.0.1:{cluster.free_port()}"])
+        _, status, body, _ = support.curl("--location", proxy.url)
+        self.assertEqual((status, body), ("1.1 200", cluster.http_get(proxy.port, "/ui")[1].decode()))
+        self.assertEqual(etcd_rest.request(proxy.port, "POST", "/").status, 404)
+
+
+if __name__ == "__main__":
+    support.main()
