@@ -41,4 +41,9 @@ export async function call(path, request, timeoutMs) {
 }
 
 export async function get(path, timeoutMs = 2 * TIMEOUT_MS) { return (await send(path, {}, timeoutMs)).json(); }
+// The "[!]" lines of a proxy's readiness check, whether or not it passes.
+export async function readinessWarnings() {
+  const answer = await fetch(`${basePath}/readyz?verbose`, {signal: AbortSignal.timeout(TIMEOUT_MS), cache: "no-store"});
+  return (await answer.text()).split("\n").filter((line) => line.startsWith("[!]")).map((line) => line.slice(3));
+}
 export async function metricsOf(path) { return parseMetrics(await (await send(path, {})).text()); }

@@ -1,7 +1,7 @@
 // The Cluster view: leader, members, alarms and autopilot.
 
 import {call, get} from "./api.js";
-import {$, element, formatBytes, formatCount, formatId, formatTime, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {$, element, formatBytes, formatCount, formatId, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe, showHealth} from "./health.js";
 import {refreshing, reporting} from "./session.js";
 import {isProxy, poll} from "./views.js";
@@ -81,31 +81,31 @@ async function askAll() {
   const nameOfSilent = (who) => members.find((each) => formatId(each.ID) === who)?.name || who;
   const failureOf = (error) => (isRefusal(error) ? undefined : error || "no response");
   return {waiting: all.autopilot?.waiting,
+          get listed() { return members.length; },  // the list may arrive later
           all: all.members.map(({status, who, name, error}) => (status?.header ? healthOf(status) : {name: name || nameOfSilent(who), failure: failureOf(error)}))};
 }
 
 function roleOf(id, member, status) {
   if (member.name === undefined && !status) return {text: "not started", className: ""};
   if (failures.has(formatId(id))) return {text: "unknown", className: "bad"};
-  const role = id === leader ? "leader" : member.isLearner ?? status?.isLearner ? "learner" : "follower";
+  const leads = id === (leader ?? status?.leader);
+  const role = leads ? "leader" : member.isLearner ?? status?.isLearner ? "learner" : "follower";
   if (status && healthOf(status).errors.length) return {text: `${role}, failing`, className: "bad"};
   if (status && !healthOf(status).hasLeader) return {text: "no leader", className: "bad"};
-  return {text: role, className: id === leader ? "good" : ""};
+  return {text: role, className: leads ? "good" : ""};
 }
 
 function lastAnswerOf(id, at) {
   const age = at ? Date.now() - at : Infinity;
   if (age < FRESH_MS && !failures.has(formatId(id))) return {text: "now", className: ""};
   if (refusals.has(formatId(id))) return {text: "status refused", className: ""};
-  const why = failures.has(formatId(id)) ? "no response" : "–";
-  return {text: at ? `${Math.round(age / 1000)} s ago` : why, className: at || why !== "–" ? "bad" : ""};
+  const failed = failures.has(formatId(id));
+  if (!at) return failed ? {text: "no response", className: "bad"} : {text: "not checked", className: "soft"};
+  return {text: `${Math.round(age / 1000)} s ago`, className: failed ? "bad" : "soft"};
 }
 
 function showCluster(status) {
   show("leader", leader === "0" ? "none" : nameOf(leader), leader === "0" ? "bad" : "");
-  show("term", term.toString());
-  show("raft-index", formatCount(status.raftIndex));
-  show("applied", formatCount(status.raftAppliedIndex));
   show("revision", formatCount(status.header.revision));
   const {alarms} = healthOf(status);
   show("alarms", alarms.map(({type, member}) => `${type} (${member})`).join(", ") || "none", alarms.length ? "bad" : "good");
@@ -121,11 +121,14 @@ function showMembers() {
     const {status, at} = told.get(id) ?? {};
     return {key: id, cells: [
       nameOf(id), {text: formatId(id), className: "mono"}, {...roleOf(id, member, status), pill: true},
-      {text: formatCount(status?.raftTerm), className: "n"}, {text: formatCount(status?.raftIndex), className: "n"},
-      {text: formatCount(status?.raftAppliedIndex), className: "n"}, {text: formatBytes(status?.dbSize), className: "n"},
+      {text: formatBytes(status?.dbSize), className: "n"},
       {text: formatBytes(status?.dbSizeInUse), className: "n"}, status?.version ?? "–",
       lastAnswerOf(id, at),
       clientLink(member)]};
+  }));
+  setRows($("raft"), [...ids].map((id) => {
+    const {raftTerm, raftIndex, raftAppliedIndex} = told.get(id)?.status ?? {};
+    return {key: id, cells: [nameOf(id), ...[raftTerm, raftIndex, raftAppliedIndex].map((each) => numberCell(formatCount(each)))]};
   }));
 }
 
@@ -154,8 +157,8 @@ function showHistories(all) {
   }
   const lines = [...groups.values()].map(({description, names}) => `History${groups.size > 1 ? ` of ${names.join(", ")}` : ""}: ${description}.`);
   const conflict = groups.size - Number(groups.has("unknown")) > 1;
-  if (conflict) lines.push("These members refuse each other. The log of one without a leader lists the choices.");
-  show("histories", lines.join(" "), conflict ? "bad" : "");
+  show("histories", lines.join(" "));
+  show("conflict-note", conflict ? `${lines.join(" ")} These members refuse each other. The log of one without a leader lists the choices.` : "");
 }
 
 function showAutopilot(autopilot) {
@@ -170,7 +173,9 @@ function showAutopilot(autopilot) {
 export function startCluster() {
   // In every view, for the banners and so that no leader change is missed.
   poll(null, SLOW_MS, reporting("members-note", "the members", askMembers));
-  poll(null, STATUS_MS, refreshing("status-note", "the cluster", ".from-status", () => observe("status", askStatus).finally(showMembers)));
+  poll(null, STATUS_MS, refreshing("status-note", "the cluster", ".from-status", async () => {
+    await observe("status", askStatus).finally(showMembers);
+  }));
   poll(null, MEMBERS_MS, () => observe("members", askAll).then(showMembers, showMembers));  // a banner shows the failure
   document.addEventListener("visibilitychange", showHealth);  // a hidden tab does not poll
 }

@@ -1,8 +1,13 @@
-// The banners for faults that one process reports in its gauges. Thresholds are those of dashboards/health.py.
+// The banners for faults that one process reports in its gauges.
 
-import {formatBytes} from "./format.js";
+import {formatBytes, formatSeconds} from "./format.js";
+import {DISK_LOW_MAX_BYTES, DISK_LOW_MIN_BYTES, DISK_LOW_SHARE, FSYNC_CRITICAL_SECONDS, FSYNC_WARNING_SECONDS} from "./thresholds.js";
+import {EXPIRY_CRITICAL_SECONDS, EXPIRY_WARNING_SECONDS, QUOTA_CRITICAL_SHARE, QUOTA_WARNING_SHARE} from "./thresholds.js";
+import {CLIENT_MEMORY_SHARE, DESCRIPTORS_SHARE} from "./thresholds.js";
 
-const EXPIRY_WARNING_S = 14 * 86400, LOST_NAMES_SHOWN = 5;
+export const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
+const MIN_FSYNCS = 20;  // the p99 of fewer is that of a single slow one
+const BANNER_NAMES_SHOWN = 5;
 
 export const banner = (level, title, text) => ({level, title, text});
 
@@ -20,16 +25,17 @@ function* processFaults(metrics, who) {
   const expiry = (test) => listWhere(metrics, "gatehouse_tls_expiry_timestamp_seconds", "file", (at, {kind}) => test(at - now, kind === "crl"));
   for (const [level, title, files] of [
     ["bad", "Certificate expired", expiry((left, isCrl) => !isCrl && left < 0)],
-    ["warn", "Certificate expiring", expiry((left, isCrl) => !isCrl && left >= 0 && left < EXPIRY_WARNING_S)],
+    ["bad", "Certificate expiring within a day", expiry((left, isCrl) => !isCrl && left >= 0 && left < EXPIRY_CRITICAL_SECONDS)],
+    ["warn", "Certificate expiring", expiry((left, isCrl) => !isCrl && left >= EXPIRY_CRITICAL_SECONDS && left < EXPIRY_WARNING_SECONDS)],
     ["warn", "CRL overdue", expiry((left, isCrl) => isCrl && left < 0)],
     ["bad", "TLS reload failed", listWhere(metrics, "gatehouse_tls_last_reload_successful", "file", isZero)],
   ]) {
     if (files) yield banner(level, `${title} on ${who}`, `Replace ${files}.`);
   }
-  if (exceedsShare(metrics, "gatehouse_client_memory_bytes", 0.5, "gatehouse_client_memory_max_bytes")) {
+  if (exceedsShare(metrics, "gatehouse_client_memory_bytes", CLIENT_MEMORY_SHARE, "gatehouse_client_memory_max_bytes")) {
     yield banner("warn", `Client memory high on ${who}`, "Look for slow clients and large responses.");
   }
-  if (exceedsShare(metrics, "process_open_fds", 0.9, "process_max_fds")) {
+  if (exceedsShare(metrics, "process_open_fds", DESCRIPTORS_SHARE, "process_max_fds")) {
     yield banner("warn", `Descriptors low on ${who}`, "Find the clients with the most connections, or raise LimitNOFILE=.");
   }
 }
@@ -43,15 +49,25 @@ export function* peerFaults(metrics) {
   if (lost) yield banner("warn", "Members are unreachable", `There is no connection from ${memberOf(metrics)} to ${lost}.`);
 }
 
+// "bad", "warn", or empty if the disk is fast enough.
+export function fsyncLevel(metrics) {
+  const p99 = metrics.increase(`${FSYNC}_count`) >= MIN_FSYNCS ? metrics.quantile(0.99, FSYNC) : 0;
+  return p99 > FSYNC_CRITICAL_SECONDS ? "bad" : p99 > FSYNC_WARNING_SECONDS ? "warn" : "";
+}
+
 export function* memberFaults(metrics) {
   if (!metrics) return;
   const who = memberOf(metrics);
-  const lowMark = (labels) => Math.min(Math.max(0.1 * metrics.value("gatehouse_disk_size_bytes", labels), 2 ** 28), 2 ** 31);
+  const lowMark = (labels) => Math.min(Math.max(DISK_LOW_SHARE * metrics.value("gatehouse_disk_size_bytes", labels), DISK_LOW_MIN_BYTES), DISK_LOW_MAX_BYTES);
   const low = metrics.latest.get("gatehouse_disk_free_bytes")?.find(({value, labels}) => value < lowMark(labels));
   if (metrics.value("gatehouse_autopilot_standby")) yield banner("bad", `Standby on ${who}`, "It takes no part in Raft until you free up disk space.");
   else if (low) yield banner("warn", `Disk space low on ${who}`, `${formatBytes(low.value)} free (${low.labels.directory}).`);
-  if (exceedsShare(metrics, "etcd_mvcc_db_total_size_in_bytes", 0.8, "etcd_server_quota_backend_bytes")) {
-    yield banner("warn", `Near quota on ${who}`, "Compact and defragment, or raise --quota-backend-bytes.");
+  const exceedsQuota = (share) => exceedsShare(metrics, "etcd_mvcc_db_total_size_in_bytes", share, "etcd_server_quota_backend_bytes");
+  if (exceedsQuota(QUOTA_WARNING_SHARE)) {
+    yield banner(exceedsQuota(QUOTA_CRITICAL_SHARE) ? "bad" : "warn", `Near quota on ${who}`, "Compact and defragment, or raise --quota-backend-bytes.");
+  }
+  if (fsyncLevel(metrics)) {
+    yield banner(fsyncLevel(metrics), `Slow disk on ${who}`, `The p99 of WAL fsync is ${formatSeconds(metrics.quantile(0.99, FSYNC))}. Look for competing I/O.`);
   }
   yield* processFaults(metrics, who);
 }
@@ -63,34 +79,51 @@ export function registrationsOf(metrics) {
   return {wanted, missing: Math.max(0, wanted - metrics.value("gatehouse_proxy_services_registered"))};
 }
 
+function shortList(names) {
+  const distinct = [...new Set(names)].sort(), others = distinct.length - BANNER_NAMES_SHOWN;
+  return distinct.slice(0, BANNER_NAMES_SHOWN).join(", ") + (others > 0 ? ` and ${others} more` : "");
+}
+
+// The argument is the result of judgeServices().
+export function* serviceFaults({down, degraded}) {
+  if (down.length) yield banner("bad", "Services without a healthy instance", `${shortList(down)}. See Services for the cause.`);
+  if (degraded.length) yield banner("warn", "Services with failing instances", `${shortList(degraded)}. See Services for the cause.`);
+}
+
 // A proxy's gauges stand in while the user may not read the `listing`.
 export function* lostHostFaults(listing, metrics) {
   const listed = listing && !listing.unlisted?.includes("lost");
   const labelsIn = (gauge, label) => (metrics?.latest.get(gauge) ?? []).map(({labels}) => labels[label]);
-  const names = (found) => {
-    const distinct = [...new Set(found)].sort();
-    return distinct.slice(0, LOST_NAMES_SHOWN).join(", ") + (distinct.length > LOST_NAMES_SHOWN ? ` and ${distinct.length - LOST_NAMES_SHOWN} more` : "");
-  };
-  const hosts = names(listed ? listing.lost_hosts : labelsIn("gatehouse_proxy_host_lost_instances", "lost_host"));
-  const services = names(listed ? listing.instances.map((each) => each.service) : labelsIn("gatehouse_proxy_service_lost_instances", "service"));
+  const hosts = shortList(listed ? listing.lost_hosts : labelsIn("gatehouse_proxy_host_lost_instances", "lost_host"));
+  const services = shortList(listed ? listing.instances.map((each) => each.service) : labelsIn("gatehouse_proxy_service_lost_instances", "service"));
   const instances = services && `, with instances of ${services}`;
-  if (listing?.unserved) yield banner("bad", "Services without a registered instance", names(listing.unserved));
   if (hosts) {
     yield banner("bad", "Lost hosts",
                  `${hosts}${instances}. Restart each host's proxy, or run gatehousectl service forget HOST as an administrator of the cluster.`);
   }
 }
 
-export function* proxyFaults(metrics) {
+// `warnings` are those of the proxy's readiness check.
+function* upstreamFaults(metrics, warnings) {
+  const excluded = listWhere(metrics, "gatehouse_proxy_upstream_healthy", "endpoint", isZero);
+  const causes = warnings.flatMap((line) => /^member (.*)/.exec(line)?.[1] ?? []).join("\n") || excluded;
+  if (excluded && metrics.value("gatehouse_proxy_upstream_healthy")) yield banner("warn", "This proxy has excluded members", causes);
+  else if (excluded) yield banner("bad", "This proxy has no healthy member", causes);
+  const refusal = warnings.find((line) => line.startsWith("the members refuse"));
+  if (refusal) yield banner("bad", "This proxy cannot sign in", refusal.replace(/^t/, "T"));
+}
+
+export function* proxyFaults(metrics, readiness = [], ignoredSettings = []) {
+  if (ignoredSettings.length) yield banner("warn", "This proxy ignores settings", ignoredSettings.join("\n"));
   if (!metrics) return;
+  yield* upstreamFaults(metrics, readiness);
   const {wanted, missing} = registrationsOf(metrics);
   if (missing) yield banner("bad", "Services of this host are not registered", `Clients cannot find ${missing} of ${wanted} healthy instances. See This proxy.`);
   const kept = metrics.value("gatehouse_proxy_kept_instances");
   if (kept) yield banner("warn", "Expired instances are kept", `This host still uses ${kept} whose ports accept connections. See This proxy.`);
   if (metrics.value("gatehouse_proxy_declarations_rejected")) yield banner("warn", "Declarations were rejected", "See This proxy.");
   for (const [title, name, label] of [["Templates are out of date", "gatehouse_proxy_template_current", "file"],
-                                      ["Mirrors are not serving", "gatehouse_proxy_cache_serving", "prefix"],
-                                      ["This proxy has excluded members", "gatehouse_proxy_upstream_healthy", "endpoint"]]) {
+                                      ["Mirrors are not serving", "gatehouse_proxy_cache_serving", "prefix"]]) {
     const list = listWhere(metrics, name, label, isZero);
     if (list) yield banner("warn", title, list);
   }

@@ -43,16 +43,18 @@ export const numberCell = (text, className = "") => ({text, className: `n ${clas
 export const wrappedCell = (text, className = "") => ({text, className: `wrap ${className}`});
 export const stateCell = (text, className = "") => ({text, className, pill: true});
 
-export function latencyCells(history, metric, wanted, bar = Infinity) {
+// `level` is the class of the p99.
+export function latencyCells(history, metric, wanted, level = "") {
   const [half, most] = [0.5, 0.99].map((q) => history.quantile(q, metric, wanted));
-  return [{text: formatSeconds(half), className: "n"}, {text: formatSeconds(most), className: most !== null && most > bar ? "n bad" : "n"}];
+  return [numberCell(formatSeconds(half)), numberCell(formatSeconds(most), level)];
 }
 
 const isNumber = (value) => value !== null && value !== undefined && Number.isFinite(Number(value));
 export function formatCount(value) { return isNumber(value) ? Number(value).toLocaleString("en-US").replaceAll(",", " ") : "–"; }
+export function countOfNoun(count, noun) { return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`; }
 export function formatRate(value) { return isNumber(value) ? (value < 10 ? value.toFixed(1) : Math.round(value).toString()) : "–"; }
 export function formatPercent(part) { return isNumber(part) ? `${(100 * part).toFixed(1)} %` : "–"; }
-function formatSeconds(value) {
+export function formatSeconds(value) {
   if (!isNumber(value)) return "–";
   if (value < 0.001) return `${(value * 1e6).toFixed(0)} µs`;
   return value < 1 ? `${(value * 1e3).toFixed(value < 0.01 ? 1 : 0)} ms` : `${value.toFixed(1)} s`;

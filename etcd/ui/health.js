@@ -1,12 +1,13 @@
-// The banners and the status light, which all views share.
+// The verdict, and the banners and the status light, which all views share.
 
 import {ApiError, describeError, needsSignIn, session} from "./api.js";
-import {banner, lostHostFaults, memberFaults, peerFaults, proxyFaults} from "./faults.js";
+import {banner, lostHostFaults, memberFaults, peerFaults, proxyFaults, serviceFaults} from "./faults.js";
 import {$, element, formatAge, formatDuration, setText, show} from "./format.js";
+import {BACKUP_DAMAGE_SECONDS, BACKUP_STALE_SECONDS} from "./thresholds.js";
+import {judgeServices, verdictOf} from "./verdict.js";
 import {isProxy} from "./views.js";
 
-export const BACKUP_BAR_S = 60;  // as in the alert GatehouseBackupStale
-const CURRENT_MS = 6000, BACKUP_DAMAGE_S = 3600;
+const CURRENT_MS = 6000;
 const ALARM_EFFECTS = {
   NOSPACE: "Puts are refused. Free up space, compact and defragment, then run gatehousectl alarm disarm.",
   CORRUPT: "The members' data differs, and writes are refused. Run gatehousectl doctor.",
@@ -17,17 +18,22 @@ const GAUGE_ERRORS = [["gatehouse_database_damaged", "Its database is damaged. R
 
 // Each is {value, at, error}: the last result, its time, and why the latest request failed, if it did.
 //   status: {name, hasLeader, alarms, errors} of the member that answered
-//   members: {all: [the same, {name, failure}, or {name} if it refuses to tell], waiting}
+//   members: {all: [the same, {name, failure}, or {name} if it refuses to tell], listed: the length of the member list, waiting}
 //   metrics: a MetricHistory. It needs no credentials, and signing in needs a quorum, so it stands in for the others.
 //   proxy: a MetricHistory of the proxy that serves the page
+//   readiness: the warnings of that proxy's readiness check
+//   settings: the warnings about its configuration
 //   lost: the list of lost service instances
-const sources = {status: {}, members: {}, metrics: {}, lost: {}, ...(isProxy && {proxy: {}})};
+//   services: the list of all service instances
+const sources = {status: {}, members: {}, metrics: {}, lost: {}, services: {}, ...(isProxy && {proxy: {}, readiness: {}, settings: {}})};
+const POLLED_RARELY = ["readiness", "settings", "lost", "services"];  // their last result counts until a request fails
 let leaderSeenAt = 0;
 
-// Records the result of `request` as the source `name`, and passes its error on.
+// Records the result of `request` as the source `name`, and passes it or its error on.
 export async function observe(name, request) {
   try {
     sources[name] = {value: await request(), at: Date.now()};
+    return sources[name].value;
   } catch (error) {
     sources[name].error = error;
     throw error;
@@ -36,7 +42,12 @@ export async function observe(name, request) {
   }
 }
 
-const currentValue = ({value, at, error} = {}) => (!error && Date.now() - at < CURRENT_MS ? value : undefined);
+function currentValue(name) {
+  const {value, at, error} = sources[name] ?? {};
+  return !error && (Date.now() - at < CURRENT_MS || POLLED_RARELY.includes(name)) ? value : undefined;
+}
+
+const isSettled = () => Object.keys(sources).every((name) => sources[name].error || currentValue(name));
 const isDenial = (error) => needsSignIn(error) || error.code === 7;
 
 function statusFromMetrics(metrics) {
@@ -53,8 +64,8 @@ function* connectionBanners() {
     yield banner("bad", "The cluster's state is unknown", `${describeError(error)} ${at ? `The figures shown are ${formatAge(at)} old.` : ""}`);
     return;
   }
-  for (const [name, title] of [["members", "The other members' state is unknown"], ["metrics", "The backup's state is unknown"],
-                               ["proxy", "This proxy's state is unknown"]]) {
+  for (const [name, title] of [["members", "The other members' state is unknown"], ["metrics", "The member's metrics are unavailable"],
+                               ["services", "The services' state is unknown"], ["proxy", "This proxy's state is unknown"]]) {
     const failure = sources[name]?.error;
     if (failure && !isDenial(failure)) yield banner("warn", title, describeError(failure));
   }
@@ -69,6 +80,7 @@ function* quorumBanners(own, all, metrics) {
     const cutOff = all.filter((each) => each.hasLeader === false && each.name !== own?.name).map((each) => each.name);
     if (cutOff.length) yield banner("warn", "Members without a leader", cutOff.sort().join(", "));
   }
+  if (!own && silent.length === all.length) return;  // the banner about the cluster's state says it
   if (silent.length) yield banner("warn", `No status from ${silent.length} of ${all.length} members`, silent.join(", "));
   else yield* peerFaults(metrics);
 }
@@ -86,11 +98,11 @@ function* memberBanners(own, all) {
 function* backupBanners(metrics) {
   if (!metrics?.value("gatehouse_backup_enabled")) return;
   const age = metrics.value("gatehouse_backup_age_seconds");
-  if (age > BACKUP_BAR_S) {
+  if (age > BACKUP_STALE_SECONDS) {
     const state = metrics.value("gatehouse_backup_revision") ? `The last restorable point is ${formatDuration(age)} old.` : "No restorable point is known.";
     yield banner("bad", "The backup is stale", `${state} Check the target of --backup-to and the members' logs.`);
   }
-  if (Date.now() / 1000 - metrics.value("gatehouse_backup_damage_timestamp_seconds") < BACKUP_DAMAGE_S) {
+  if (Date.now() / 1000 - metrics.value("gatehouse_backup_damage_timestamp_seconds") < BACKUP_DAMAGE_SECONDS) {
     yield banner("warn", "Damage was found in the backup", "Run gatehousectl backup verify.");
   }
   if (metrics.value("gatehouse_backup_other_writers")) {
@@ -113,17 +125,20 @@ function pulseOf(banners) {
   if (error && isDenial(error)) return ["Your user may not read the cluster's status.", "locked"];
   if (error) return [error instanceof ApiError ? "unavailable" : "no response", "light bad"];
   if (banners.length) return ["needs attention", `light ${banners[0].level}`];
-  return Object.values(sources).some((each) => !each.error && !currentValue(each)) ? ["connecting", "light soft"] : ["live", "light good"];
+  return isSettled() ? ["live", "light good"] : ["connecting", "light soft"];
 }
 
 export function showHealth() {
-  const metrics = currentValue(sources.metrics), {all = [], waiting} = currentValue(sources.members) ?? {};
-  const own = currentValue(sources.status) ?? statusFromMetrics(metrics);
+  const [metrics, roster, proxy, lost] = ["metrics", "members", "proxy", "lost"].map(currentValue);
+  const {all = [], waiting} = roster ?? {};
+  const own = currentValue("status") ?? statusFromMetrics(metrics);
+  const services = judgeServices(currentValue("services"), lost, proxy);
   if (sources.status.value?.hasLeader) leaderSeenAt = sources.status.at;
   session.leaderless = own?.hasLeader === false;
   const banners = [...quorumBanners(own, all, metrics), ...connectionBanners(), ...memberBanners(own, all), ...backupBanners(metrics),
-                   ...autopilotBanners(waiting, metrics), ...memberFaults(metrics), ...proxyFaults(currentValue(sources.proxy)),
-                   ...lostHostFaults(sources.lost.error ? undefined : sources.lost.value, currentValue(sources.proxy))]
+                   ...autopilotBanners(waiting, metrics), ...memberFaults(metrics),
+                   ...proxyFaults(proxy, currentValue("readiness"), currentValue("settings")),
+                   ...serviceFaults(services), ...lostHostFaults(lost, proxy)]
     .sort((a, b) => (a.level === "warn") - (b.level === "warn"));
   const list = $("banners");
   banners.forEach(({level, title, text}, at) => {
@@ -134,6 +149,7 @@ export function showHealth() {
     setText(item.lastChild, text);
   });
   while (list.childElementCount > banners.length) list.lastChild.remove();
+  show("verdict", ...verdictOf({own, roster, proxy, services, banners, settled: isSettled()}));
   show("pulse", ...pulseOf(banners));
   $("content").classList.toggle("unconfirmed", session.leaderless);
 }

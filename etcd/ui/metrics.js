@@ -45,6 +45,9 @@ export class MetricHistory {
     return Math.max(0, grown) / ((last.at - first.at) / 1000);
   }
 
+  // By how much a counter has grown in the window.
+  increase(name) { return this.#pages.length ? this.value(name) - sumOf(this.#pages[0].families, name) : 0; }
+
   // The q-quantile of what a histogram saw in the window, in its unit; null when it saw nothing.
   quantile(q, name, wanted = {}) {
     const first = this.#pages[0];

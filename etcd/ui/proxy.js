@@ -1,21 +1,25 @@
 // The "This proxy" view: upstream members, mirrors, and the services and templates of its host.
 
-import {get, metricsOf} from "./api.js";
+import {get, metricsOf, readinessWarnings} from "./api.js";
 import {registrationsOf} from "./faults.js";
-import {$, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {$, countOfNoun, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe} from "./health.js";
 import {MetricHistory, labelsOf} from "./metrics.js";
 import {refreshing} from "./session.js";
 import {METRICS_MS, callRates, showRelease} from "./traffic.js";
 import {isProxy, poll} from "./views.js";
 
+const READINESS_MS = 4000, SETTINGS_MS = 10000;
 const proxy = new MetricHistory();
 
 // Details are served only to the proxy's own host. Returns null elsewhere.
-async function debugItems(name) {
+async function debugPage(name) {
   if (!/^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname)) return null;
-  return get(`/debug/${name}`).then((page) => page.items, () => null);
+  return get(`/debug/${name}`).catch(() => null);
 }
+
+const debugItems = async (name) => (await debugPage(name))?.items ?? null;
+const askIgnoredSettings = async () => (await debugPage("declarations"))?.warnings ?? [];
 
 async function askProxy() {
   proxy.add(performance.now(), await metricsOf("/proxy/metrics"));
@@ -137,14 +141,31 @@ async function showRejected() {
   setRows($("rejected-list"), items.map(({error}) => ({key: error, cells: [wrappedCell(error, "bad")]})));
 }
 
+function showSavings(gauges) {
+  const readsWith = (wanted) => gauges.value("gatehouse_proxy_cache_requests_total", wanted);
+  const reads = readsWith({}), fromMemory = readsWith({result: "hit"}) + readsWith({result: "stale_wait"});
+  show("saved-reads", reads ? formatPercent(fromMemory / reads) : "–");
+  show("saved-reads-note", `${formatCount(fromMemory)} of ${countOfNoun(reads, "read")} since the proxy started`);
+  // The watchers of a mirror share one upstream watch. Every other watcher has its own.
+  const watchers = gauges.value("gatehouse_proxy_watchers");
+  const upstream = gauges.value("gatehouse_proxy_mirrors_watched") + gauges.value("gatehouse_proxy_watchers", {source: "member"});
+  show("saved-watches", watchers && upstream ? formatRate(watchers / upstream) : "–");
+  show("saved-watches-note", `${countOfNoun(watchers, "watcher")} on ${formatCount(upstream)} upstream ${upstream === 1 ? "watch" : "watches"}`);
+}
+
 async function askProxyGauges() {
   const gauges = new MetricHistory();
   gauges.add(performance.now(), await metricsOf("/proxy/metrics"));
   showRelease(gauges);
+  showSavings(gauges);
   return gauges;
 }
 
 export function startProxy() {
   poll("proxy", METRICS_MS, refreshing("proxy-note", "this proxy", "#proxy", askProxy));
-  if (isProxy) poll(null, METRICS_MS, () => observe("proxy", askProxyGauges).catch(() => null));  // a banner shows the failure
+  if (!isProxy) return;
+  $("savings").hidden = false;
+  poll(null, METRICS_MS, () => observe("proxy", askProxyGauges).catch(() => null));  // a banner shows the failure
+  poll(null, READINESS_MS, () => observe("readiness", readinessWarnings).catch(() => null));
+  poll(null, SETTINGS_MS, () => observe("settings", askIgnoredSettings));
 }

@@ -14,10 +14,10 @@ const STATE_CLASSES = {healthy: "good", failing: "bad", drained: "warn", lost: "
 const rowLimits = {groups: ROWS_AT_ONCE, hosts: ROWS_AT_ONCE, instances: ROWS_AT_ONCE};
 let instances = null;  // null while unknown
 let hosts = [];
-let lostCount = 0;
+let instanceCount = 0, lostCount = 0;
 let unlisted = [];     // the states that the user may not read
 
-const servicesPauseMs = () => SERVICES_MS * Math.max(1, (instances?.length ?? 0) / INSTANCES_PER_POLL);
+const servicesPauseMs = () => SERVICES_MS * Math.max(1, instanceCount / INSTANCES_PER_POLL);
 const visibleName = (name) => escapedText(new TextEncoder().encode(name)) || "(none)";
 const openedBy = () => ["service", "host"].find((kind) => parameter(kind) !== null);
 const groupedBy = () => openedBy() ?? (parameter("by") === "host" ? "host" : "service");
@@ -32,9 +32,16 @@ function prepareInstance(each) {
           searchText: [dnsName, each.host_name, address, state, labels].join(" ").toLowerCase()};
 }
 
+// For the Services view, and for the verdict and the banners.
+async function askAllInstances() {
+  const answer = await get("/cluster/services?state=all", SERVICES_TIMEOUT_MS);
+  instanceCount = answer.instances.length;
+  return answer;
+}
+
 async function askServices() {
   try {
-    const answer = await get("/cluster/services?state=all", SERVICES_TIMEOUT_MS);
+    const answer = await observe("services", askAllInstances);
     const rank = ({countsAs}) => ["lost", "failing", "drained", "healthy"].indexOf(countsAs);
     instances = answer.instances.map(prepareInstance).sort((a, b) => rank(a) - rank(b));
     hosts = collectHosts(answer.hosts ?? [], instances);
@@ -196,5 +203,6 @@ export function startServices() {
     });
   }
   poll(null, () => SERVICES_MS * Math.max(1, lostCount / LOST_PER_POLL), () => observe("lost", askLost).catch(() => null));
+  poll(null, () => 2 * servicesPauseMs(), () => $("services").hidden && observe("services", askAllInstances).catch(() => null));
   poll("services", servicesPauseMs, refreshing("services-note", "the services", "#services", askServices));
 }

@@ -2,21 +2,22 @@
 
 import {metricsOf} from "./api.js";
 import {nameOf} from "./cluster.js";
+import {FSYNC, fsyncLevel} from "./faults.js";
 import {$, formatCount, formatDuration, formatRate, latencyCells, setRows, setText, show} from "./format.js";
-import {BACKUP_BAR_S, observe} from "./health.js";
+import {observe} from "./health.js";
 import {MetricHistory, labelOf, labelsOf} from "./metrics.js";
 import {detectAuth, refreshing} from "./session.js";
+import {BACKUP_STALE_SECONDS, FAULT_CODES} from "./thresholds.js";
 import {isProxy, poll} from "./views.js";
 
 export const METRICS_MS = 2000;
-const DISK_BAR_S = 0.010;
 const cluster = new MetricHistory();
 const lines = {calls: [], failed: []};
 
 export function callRates(history) {
   const all = history.rate("grpc_server_handled_total", {}, 2);
-  const good = history.rate("grpc_server_handled_total", {grpc_code: "OK"}, 2);
-  return {all, failed: all === null ? null : Math.max(0, all - good)};
+  const failed = FAULT_CODES.reduce((sum, grpc_code) => sum + history.rate("grpc_server_handled_total", {grpc_code}, 2), 0);
+  return {all, failed: all === null ? null : failed};
 }
 
 function drawLine(id, values, value) {
@@ -76,11 +77,11 @@ function showMethods() {
 }
 
 function showLatencies() {
-  const row = (key, metric, wanted, bar) => ({key, cells: [
-    key, {text: formatRate(cluster.rate(metric + "_count", wanted)), className: "n"}, ...latencyCells(cluster, metric, wanted, bar)]});
+  const row = (key, metric, wanted, level) => ({key, cells: [
+    key, {text: formatRate(cluster.rate(metric + "_count", wanted)), className: "n"}, ...latencyCells(cluster, metric, wanted, level)]});
   const peer = "etcd_network_peer_round_trip_time_seconds";
   setRows($("latencies"), [
-    row("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", {}, DISK_BAR_S),
+    row("WAL fsync", FSYNC, {}, fsyncLevel(cluster)),
     row("Backend commit", "etcd_disk_backend_commit_duration_seconds", {}),
     ...labelsOf(cluster.latest, peer + "_count", "To").map((To) => row(`Round trip to ${nameOf(BigInt("0x" + To).toString())}`, peer, {To})),
   ]);
@@ -91,10 +92,12 @@ function showBackup() {
   if (!cluster.value("gatehouse_backup_enabled")) return show("backup", "not enabled", "soft");
   const age = cluster.value("gatehouse_backup_age_seconds");
   const exists = cluster.value("gatehouse_backup_revision") > 0;
-  show("backup", exists ? `${formatDuration(age)} ago` : "none yet", age > BACKUP_BAR_S ? "bad" : exists ? "good" : "warn");
+  show("backup", exists ? `${formatDuration(age)} ago` : "none yet", age > BACKUP_STALE_SECONDS ? "bad" : exists ? "good" : "warn");
 }
 
 export function startTraffic() {
   // In every view, for the banners.
-  poll(null, METRICS_MS, refreshing("metrics-note", "the metrics", ".from-metrics", () => observe("metrics", askMetrics)));
+  poll(null, METRICS_MS, refreshing("metrics-note", "the metrics", ".from-metrics", async () => {
+    await observe("metrics", askMetrics);
+  }));
 }

@@ -25,7 +25,7 @@ ROWS = {
     "CMakeLists.txt": BUILD,
     "CMakePresets.json": BUILD,
     "cmake": BUILD,
-    "dashboards": "dashboards/*",
+    "dashboards": "dashboards/* thresholds",
     "docs": "pages messages version e2e/references",
     "examples": "readme version e2e/tutorial",
     "packaging": "e2e/setup* e2e/references e2e/confined e2e/socket_activation packages/manuals hardening version",
@@ -58,7 +58,7 @@ ROWS = {
     "etcd/gateway": f"{REST} {REQUEST_PATH} {ROUTES} e2e/large_responses",
     "etcd/services": f"{SERVICES} e2e/dns",
     "etcd/transcode": f"{REST} e2e/deep_requests e2e/large_delete",
-    "etcd/ui": ROUTES,
+    "etcd/ui": f"{ROUTES} thresholds",
     "etcd/usage": "e2e/usage",
     "etcd/v2keys": "conformance/v2-member ctl/import-v2 e2e/auth_changes",
 
@@ -89,7 +89,7 @@ ROWS = {
     "member/watch": f"{STORE} e2e/watch_* e2e/idle_watchers e2e/large_delete",
 
     "proxy": f"{REQUEST_PATH} {ROUTES} e2e/routes e2e/tls e2e/signals e2e/lifecycle e2e/upgrade e2e/metrics compatibility/metrics",
-    "proxy/admin": f"{ROUTES} e2e/metrics",
+    "proxy/admin": f"{ROUTES} e2e/metrics e2e/causes",
     "proxy/agent": f"{SERVICES} e2e/upgrade sim/seeds",
     "proxy/agent/templates": "e2e/template* e2e/discovery_consumers sim/seeds",
     "proxy/discovery": "e2e/in_place e2e/wrong_cluster",
@@ -109,16 +109,16 @@ ROWS = {
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "
                       "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct e2e/faults e2e/frozen_members e2e/rolling "
-                      "e2e/deadlines cluster/history_proxy",
+                      "e2e/deadlines e2e/causes cluster/history_proxy",
     "proxy/usage": "e2e/usage",
 
     "ctl": TOOL,
     "ctl/cert": "e2e/cert_command e2e/setup",
     "ctl/cli": f"{TOOL} ctl/shells compatibility/flags e2e/references",
-    "ctl/client": f"{TOOL} ctl/endpoints ctl/long_running e2e/credentials",
+    "ctl/client": f"{TOOL} ctl/endpoints ctl/long_running e2e/credentials e2e/causes",
     "ctl/commands": f"{TOOL} ctl/long_running e2e/auth_init e2e/autopilot_commands e2e/lost_services e2e/usage "
                     "e2e/snapshot_files e2e/references compatibility/flags",
-    "ctl/doctor": "e2e/doctor* cluster/recovery",
+    "ctl/doctor": "e2e/doctor* e2e/causes cluster/recovery thresholds",
     "ctl/offline": f"{TOOL} ctl/import-v2 e2e/backup_restore e2e/backup_doubt e2e/snapshot_files cluster/salvage",
     "ctl/transfer": "e2e/export e2e/changes e2e/rollback* e2e/accidents e2e/slow_transfers",
 

@@ -55,7 +55,7 @@ STAGES = {
         r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
         # The proxy's mirrors, faults, life cycle and namespaces.
         r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|watch_contract|balancing|gateway|lifecycle)",
-        r"e2e/(faults|proxy_faults|impaired_members|frozen_members|deadlines|rolling)", r"conformance/namespace-.*",
+        r"e2e/(faults|proxy_faults|impaired_members|frozen_members|deadlines|rolling|causes)", r"conformance/namespace-.*",
         # With Go.
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
@@ -117,7 +117,7 @@ WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impa
                  r"borrowed_mirrors|option_logs|restore|changes|export|wrong_cluster)|cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
-WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|compatibility/(differences|recording)|conformance/transcript|"
+WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|thresholds|compatibility/(differences|recording)|conformance/transcript|"
                     r"bench/(paired|side_by_side)|packages/(quickstart-.*|current_libraries)")
 WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
 WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|examples/cpp|compatibility/end_to_end"

@@ -136,7 +136,7 @@ class Banners(UiCase):
         page.page.click("#by-service")
         self.assertEqual((page.texts("#groups .pill"), page.text("#pulse")), (["lost", "degraded", "healthy"], "needs attention"))
         victim.start()
-        page.wait_for_text("#pulse", "live")
+        page.wait_for_text("#banners", "Services with failing instances web.cluster.local. See Services for the cause.")
 
     def test_services_that_are_not_registered(self) -> None:
         members = self.members()
@@ -163,7 +163,8 @@ class Banners(UiCase):
         enable_auth(port_of(members.members[0]), {})
         shared = {
             "Certificate expired": 'gatehouse_tls_expiry_timestamp_seconds{kind="certificate",file="a"} 1',
-            "Certificate expiring": f'gatehouse_tls_expiry_timestamp_seconds{{kind="certificate",file="b"}} {time.time() + 86400}',
+            "Certificate expiring": f'gatehouse_tls_expiry_timestamp_seconds{{kind="certificate",file="b"}} {time.time() + 2 * 86400}',
+            "Certificate expiring within a day": f'gatehouse_tls_expiry_timestamp_seconds{{kind="certificate",file="d"}} {time.time() + 3600}',
             "CRL overdue": 'gatehouse_tls_expiry_timestamp_seconds{kind="crl",file="c"} 1',
             "TLS reload failed": 'gatehouse_tls_last_reload_successful{file="a"} 0',
             "Client memory high": "gatehouse_client_memory_bytes 51\ngatehouse_client_memory_max_bytes 100",
@@ -176,7 +177,8 @@ class Banners(UiCase):
             "Declarations were rejected": "gatehouse_proxy_declarations_rejected 1",
             "Templates are out of date": 'gatehouse_proxy_template_current{file="a"} 0',
             "Mirrors are not serving": 'gatehouse_proxy_cache_serving{prefix=""} 0',
-            "This proxy has excluded members": 'gatehouse_proxy_upstream_healthy{endpoint="a"} 0'}
+            "This proxy has excluded members": 'gatehouse_proxy_upstream_healthy{endpoint="a"} 0\ngatehouse_proxy_upstream_healthy{endpoint="b"} 1',
+            "Services without a healthy instance": 'gatehouse_proxy_service_cluster_instances{service="a"} 0'}
         # A removed member, a failing service and a drained service.
         harmless = ["etcd_server_has_leader 1", 'etcd_server_id{server_id="1"} 1', 'etcd_network_known_peers{Local="1",Remote="2"} 0',
                     'gatehouse_proxy_service_healthy{service="a"} 0', 'gatehouse_proxy_service_healthy{service="b"} 1',

@@ -62,11 +62,13 @@ class Ui(UiCase):
                 page.wait("document.querySelector('#latencies').textContent.includes('WAL fsync')")
                 self.assertEqual(page.page.locator("#proxy-link").is_visible(), role == "proxy")
                 # Whoever is asked shows all of them.
-                page.wait("[...document.querySelectorAll('#members tr')].every(row => row.cells[9].textContent === 'now'"
+                page.wait("[...document.querySelectorAll('#members tr')].every(row => row.cells[6].textContent === 'now'"
                           " && [...row.cells].every(cell => cell.textContent !== '–'))")
                 heads = page.page.locator("#members").locator("xpath=..").locator("th").all_text_contents()
-                self.assertEqual(heads, ["Member", "ID", "Role", "Term", "Raft index", "Applied index", "Database size",
-                                         "Size in use", "etcd version", "Last response", "Client URL"])
+                self.assertEqual(heads, ["Member", "ID", "Role", "Database size", "Size in use", "etcd version", "Last response", "Client URL"])
+                self.assertFalse(page.page.is_visible("#raft"))
+                page.page.click("summary")
+                self.assertRegex(page.text("#raft"), r"^(m\d(\s+\d+){3}\s*){3}$")
                 roles = page.page.locator("#members td:nth-child(3)").all_text_contents()
                 self.assertEqual(sorted(roles), ["follower", "follower", "leader"])
                 self.assertCountEqual(page.page.locator("#members a").all_text_contents(), [each.client_url for each in self.etcd.members])
@@ -416,7 +418,7 @@ class Ui(UiCase):
             const colour = getComputedStyle(node).backgroundColor;
             return colour === "rgba(0, 0, 0, 0)" ? behind(node.parentElement) : colour;
           };
-          return Object.fromEntries(["h1", "#host", "#pulse", "#leader", "dt", "td", "th", "nav a", ".pill", ".note", "#members a", "#theme", ".badge"]
+          return Object.fromEntries(["h1", "#verdict", "#host", "#pulse", "#leader", "dt", "td", "th", "nav a", ".pill", ".note", "#members a", "#theme", ".badge"]
             .map((selector) => [selector, document.querySelector(selector)]).filter(([, node]) => node).map(([selector, node]) => {
               const [a, b] = [light(getComputedStyle(node).color), light(behind(node))].sort((x, y) => y - x);
               return [selector, (a + .05) / (b + .05)];
