@@ -32,6 +32,13 @@ def read(path: str) -> str:
     return (ROOT / path).read_text("utf-8")
 
 
+def find(pattern: str, text: str) -> str:
+    """The group of the first match."""
+    found = re.search(pattern, text)
+    assert found, f"nothing matches {pattern}"
+    return found[1]
+
+
 def value_of(product: str) -> float:
     """Of a text such as "14 * 86400" or "2^28"."""
     factors = (factor.partition("^") for factor in product.split(" * "))
@@ -39,12 +46,12 @@ def value_of(product: str) -> float:
 
 
 def threshold_of(name: str) -> float:
-    if name == "QUOTA_WARNING_SHARE":  # no alert has it
-        return value_of(re.search(rf'(?s)"Near quota", WARNING.*?> ({PRODUCT})', read("dashboards/health.py"))[1])
+    if name == "QUOTA_WARNING_SHARE":  # only the overview has it
+        return value_of(find(rf"> ({PRODUCT}) \* etcd_server_quota_backend_bytes", read("dashboards/grafana/overview.json")))
     alert, severity, before = ALERTS[name]
     rules = [rule for file in (ROOT / "dashboards/prometheus").glob("*.rules.yml") for rule in file.read_text("utf-8").split("- alert: ")]
     (rule,) = (each for each in rules if each.startswith(f"{alert}\n") and f"severity: {severity}" in each)
-    expression = " ".join(re.search(r"(?s)expr:(.*?)\n +(?:for|labels):", rule)[1].split())
+    expression = " ".join(find(r"(?s)expr:(.*?)\n +(?:for|labels):", rule).split())
     (number,) = re.findall(f"{before}({PRODUCT})", expression)
     return value_of(number) / (100 if expression.startswith("100 * ") else 1)
 
@@ -59,8 +66,8 @@ class Thresholds(unittest.TestCase):
         self.check(dict(re.findall(rf"const (\w+) = ({PRODUCT});", source)), source.count("export const") - source.count("const FAULT_CODES"))
 
     def test_the_codes_that_count_as_failures(self) -> None:
-        codes = re.findall(r'"(\w+)"', re.search("FAULT_CODES = (.*)", read("etcd/ui/thresholds.js"))[1])
-        self.assertCountEqual(codes, re.search(r'grpc_code=~"([^"]+)"', read("dashboards/prometheus/recording.rules.yml"))[1].split("|"))
+        codes = re.findall(r'"(\w+)"', find("FAULT_CODES = (.*)", read("etcd/ui/thresholds.js")))
+        self.assertCountEqual(codes, find(r'grpc_code=~"([^"]+)"', read("dashboards/prometheus/recording.rules.yml")).split("|"))
 
     def test_doctor(self) -> None:
         source = read("ctl/doctor/thresholds.h")

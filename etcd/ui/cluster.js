@@ -158,7 +158,8 @@ function showHistories(all) {
   const lines = [...groups.values()].map(({description, names}) => `History${groups.size > 1 ? ` of ${names.join(", ")}` : ""}: ${description}.`);
   const conflict = groups.size - Number(groups.has("unknown")) > 1;
   show("histories", lines.join(" "));
-  show("conflict-note", conflict ? `${lines.join(" ")} These members refuse each other. The log of one without a leader lists the choices.` : "");
+  show("conflict-note", conflict ? `${lines.join(" ")} These members refuse each other. The log of one without a leader lists the choices.` : "",
+       conflict ? "bad" : "");
 }
 
 function showAutopilot(autopilot) {

@@ -4,6 +4,7 @@
 import concurrent.futures
 import json
 import re
+from typing import Any
 
 from tests.e2e import support
 from tests.lib import certificates, cluster, etcd_rest
@@ -20,7 +21,7 @@ def readiness(proxy: cluster.Proxy) -> tuple[int, str]:
     return status, body.decode()
 
 
-def upstreams(proxy: cluster.Proxy) -> list[dict[str, object]]:
+def upstreams(proxy: cluster.Proxy) -> list[dict[str, Any]]:
     return json.loads(cluster.http_get(proxy.port, "/debug/upstreams")[1])["items"]
 
 
