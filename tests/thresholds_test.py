@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The web page and doctor use the thresholds of the alerts and dashboards."""
+"""The web page and doctor use the thresholds of the alerts."""
 
 import math
 import pathlib
@@ -46,8 +46,6 @@ def value_of(product: str) -> float:
 
 
 def threshold_of(name: str) -> float:
-    if name == "QUOTA_WARNING_SHARE":  # only the overview has it
-        return value_of(find(rf"> ({PRODUCT}) \* etcd_server_quota_backend_bytes", read("dashboards/grafana/overview.json")))
     alert, severity, before = ALERTS[name]
     rules = [rule for file in (ROOT / "dashboards/prometheus").glob("*.rules.yml") for rule in file.read_text("utf-8").split("- alert: ")]
     (rule,) = (each for each in rules if each.startswith(f"{alert}\n") and f"severity: {severity}" in each)

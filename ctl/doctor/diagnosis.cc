@@ -402,7 +402,7 @@ class Diagnosis {
         summary = "the largest database takes " + text;
       }
       const bool fragmented = in_use < kFragmentedShare * size;
-      if (share <= kQuotaWarningShare && !(fragmented && in_use > kFragmentedMinBytes)) continue;
+      if (share <= kQuotaCriticalShare && !(fragmented && in_use > kFragmentedMinBytes)) continue;
       findings_.push_back(
           {share > kQuotaCriticalShare ? Verdict::kProblem : Verdict::kNote, "quota",
            member.name + ": " + text,

@@ -4,7 +4,6 @@
 
 namespace gatehouse::ctl {
 
-inline constexpr double kQuotaWarningShare = 0.8;
 inline constexpr double kQuotaCriticalShare = 0.95;
 // A database is fragmented if less than this share is in use, but more than this size.
 inline constexpr double kFragmentedShare = 0.5;

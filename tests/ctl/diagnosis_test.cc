@@ -95,7 +95,7 @@ etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
 etcd_disk_wal_fsync_duration_seconds_count 1000
 etcd_server_quota_backend_bytes 1.1e9)");
   EXPECT_EQ(on("disks"), "note: m2: WAL sync p99 is about 911 ms");
-  EXPECT_EQ(on("quota"), "note: m2: 1.0 GB of 1.1 GB (91%)");
+  EXPECT_EQ(on("quota"), "ok: the largest database takes 1.0 GB");
   set_metrics(1, R"(etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 0
 etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
 etcd_disk_wal_fsync_duration_seconds_count 1000
