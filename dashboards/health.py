@@ -100,8 +100,8 @@ MEMBER = Status(
     State("Disk stalled", CRITICAL, f"gatehouse_disk_stalled{M} == 1"),
     State("No leader", CRITICAL, f"etcd_server_has_leader{M} == 0"),
     State("Alarm raised", CRITICAL, f"etcd_server_id{M} and on (job, server_id) {ALARMS}"),
-    State("Near quota", limits.QUOTA.level,
-          f"etcd_mvcc_db_total_size_in_bytes{M} > {limits.QUOTA.value} * etcd_server_quota_backend_bytes{M}"),
+    State("Near quota", limits.NEAR_QUOTA.level,
+          f"etcd_mvcc_db_total_size_in_bytes{M} > {limits.NEAR_QUOTA.value} * etcd_server_quota_backend_bytes{M}"),
     State("Critical alert", CRITICAL, f"up{M} and {TARGET} {firing(M, 'critical')}"),
     *tls_faults(M),
     # A peer that has failed has its own tile, and must not make the others look faulty.

@@ -2,6 +2,8 @@
 
 from model import Level, Limit
 
+# The only one without an alert. It leaves time to act before the cluster refuses writes.
+NEAR_QUOTA = Limit(0.8, Level.WARNING, "")
 QUOTA = Limit(0.95, Level.CRITICAL, "etcdDatabaseQuotaLowSpace")
 CLIENT_MEMORY = Limit(0.5, Level.WARNING, "GatehouseClientMemoryHigh")
 BACKUP_AGE = Limit(60, Level.CRITICAL, "GatehouseBackupStale")

@@ -159,7 +159,7 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", MEMBER_JOBS, (
         Panel("Keys", STAT, "short", (("max(etcd_debugging_mvcc_keys_total{@})", "keys"),), "Number of keys, excluding old revisions.", width=6),
         Panel("Quota used", STAT, "percentunit",
               (("max(etcd_mvcc_db_total_size_in_bytes{@} / etcd_server_quota_backend_bytes{@})", "used"),),
-              "At 100%, writes are rejected until you compact, defragment and disarm the alarm.", (limits.QUOTA,), width=6),
+              "At 100%, writes are rejected until you compact, defragment and disarm the alarm.", (limits.NEAR_QUOTA, limits.QUOTA), width=6),
         Panel("Revision", STAT, "none", (("max(etcd_debugging_mvcc_current_revision{@})", "revision"),),
               "Grows by one with each write.", width=6),
         Panel("Retained revisions", STAT, "short",

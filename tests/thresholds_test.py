@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The web page and doctor use the thresholds of the alerts."""
+"""The web page and doctor use the thresholds of the dashboards and alerts."""
 
 import math
 import pathlib
@@ -46,6 +46,8 @@ def value_of(product: str) -> float:
 
 
 def threshold_of(name: str) -> float:
+    if name == "QUOTA_WARNING_SHARE":  # only the dashboards have it
+        return float(find(r"NEAR_QUOTA = Limit\(([\d.]+)", read("dashboards/limits.py")))
     alert, severity, before = ALERTS[name]
     rules = [rule for file in (ROOT / "dashboards/prometheus").glob("*.rules.yml") for rule in file.read_text("utf-8").split("- alert: ")]
     (rule,) = (each for each in rules if each.startswith(f"{alert}\n") and f"severity: {severity}" in each)

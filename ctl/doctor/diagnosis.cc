@@ -14,6 +14,10 @@ namespace gatehouse::ctl {
 namespace {
 
 constexpr double kSecondsPerDay = 86'400;
+// Scripts rely on the exit code at these limits, which are stricter than the critical alerts.
+constexpr double kExpiryProblemSeconds = 7 * kSecondsPerDay;
+constexpr double kQuotaProblemShare = 0.9;
+constexpr double kSyncProblemSeconds = 0.512;
 constexpr double kMinSyncSamples = 100;
 constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
 constexpr double kMaxSnapshotFailures = 1;
@@ -334,7 +338,7 @@ class Diagnosis {
       if (p99 > kFsyncWarningSeconds &&
           member.metrics.value(sync_metric + "_count") >= kMinSyncSamples) {
         findings_.push_back(
-            {p99 > kFsyncCriticalSeconds ? Verdict::kProblem : Verdict::kNote, "disks",
+            {p99 > kSyncProblemSeconds ? Verdict::kProblem : Verdict::kNote, "disks",
              member.name + ": WAL sync p99 is about " + rounded(p99 * 1000) + " ms",
              "run check disk on its host; give the WAL a faster or dedicated disk"});
       }
@@ -361,8 +365,7 @@ class Diagnosis {
           kDiskHeadroomBytes + (has_database ? static_cast<double>(member.status->dbsize()) : 0);
       const double low = low_mark_of(member, disk);
       if (disk.value >= std::max(needed, low)) continue;
-      findings_.push_back({disk.value < std::min(needed, low) ? Verdict::kProblem : Verdict::kNote,
-                           "disks",
+      findings_.push_back({disk.value < needed ? Verdict::kProblem : Verdict::kNote, "disks",
                            member.name + ": " + size_text(disk.value) + " free for its " +
                                disk.label("directory") + " directory",
                            "free or add space until at least " + size_text(std::max(needed, low)) +
@@ -402,9 +405,9 @@ class Diagnosis {
         summary = "the largest database takes " + text;
       }
       const bool fragmented = in_use < kFragmentedShare * size;
-      if (share <= kQuotaCriticalShare && !(fragmented && in_use > kFragmentedMinBytes)) continue;
+      if (share <= kQuotaWarningShare && !(fragmented && in_use > kFragmentedMinBytes)) continue;
       findings_.push_back(
-          {share > kQuotaCriticalShare ? Verdict::kProblem : Verdict::kNote, "quota",
+          {share >= kQuotaProblemShare ? Verdict::kProblem : Verdict::kNote, "quota",
            member.name + ": " + text,
            fragmented ? "run defrag on this member to free " + size_text(size - in_use)
                       : "run du, compaction and defrag, and if necessary delete keys or raise "
@@ -495,7 +498,7 @@ class Diagnosis {
                                                 : " expired " + time_text(-left) + " ago");
       if (left >= kExpiryWarningSeconds) return otherwise_ok("certificates", text);
       findings_.push_back(
-          {!note_only && left < kExpiryCriticalSeconds ? Verdict::kProblem : Verdict::kNote,
+          {!note_only && left < kExpiryProblemSeconds ? Verdict::kProblem : Verdict::kNote,
            "certificates", text,
            std::string("renew it and replace the file, without a restart, as in ") +
                (left > 0 ? "docs/credentials.md#renew-certificates"

@@ -2,7 +2,7 @@
 
 import {formatBytes, formatSeconds} from "./format.js";
 import {DISK_LOW_MAX_BYTES, DISK_LOW_MIN_BYTES, DISK_LOW_SHARE, FSYNC_CRITICAL_SECONDS, FSYNC_WARNING_SECONDS} from "./thresholds.js";
-import {EXPIRY_CRITICAL_SECONDS, EXPIRY_WARNING_SECONDS, QUOTA_CRITICAL_SHARE} from "./thresholds.js";
+import {EXPIRY_CRITICAL_SECONDS, EXPIRY_WARNING_SECONDS, QUOTA_CRITICAL_SHARE, QUOTA_WARNING_SHARE} from "./thresholds.js";
 import {CLIENT_MEMORY_SHARE, DESCRIPTORS_SHARE} from "./thresholds.js";
 
 export const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
@@ -62,8 +62,9 @@ export function* memberFaults(metrics) {
   const low = metrics.latest.get("gatehouse_disk_free_bytes")?.find(({value, labels}) => value < lowMark(labels));
   if (metrics.value("gatehouse_autopilot_standby")) yield banner("bad", `Standby on ${who}`, "It takes no part in Raft until you free up disk space.");
   else if (low) yield banner("warn", `Disk space low on ${who}`, `${formatBytes(low.value)} free (${low.labels.directory}).`);
-  if (exceedsShare(metrics, "etcd_mvcc_db_total_size_in_bytes", QUOTA_CRITICAL_SHARE, "etcd_server_quota_backend_bytes")) {
-    yield banner("bad", `Near quota on ${who}`, "Compact and defragment, or raise --quota-backend-bytes.");
+  const exceedsQuota = (share) => exceedsShare(metrics, "etcd_mvcc_db_total_size_in_bytes", share, "etcd_server_quota_backend_bytes");
+  if (exceedsQuota(QUOTA_WARNING_SHARE)) {
+    yield banner(exceedsQuota(QUOTA_CRITICAL_SHARE) ? "bad" : "warn", `Near quota on ${who}`, "Compact and defragment, or raise --quota-backend-bytes.");
   }
   if (fsyncLevel(metrics)) {
     yield banner(fsyncLevel(metrics), `Slow disk on ${who}`, `The p99 of WAL fsync is ${formatSeconds(metrics.quantile(0.99, FSYNC))}. Look for competing I/O.`);

@@ -1,5 +1,6 @@
 // The limits that the page shares with the alerts in dashboards/ and with doctor. tests/thresholds_test.py compares them.
 
+export const QUOTA_WARNING_SHARE = 0.8;
 export const QUOTA_CRITICAL_SHARE = 0.95;
 // Disk space is low below this share of the disk, kept within these two sizes.
 export const DISK_LOW_SHARE = 0.1;

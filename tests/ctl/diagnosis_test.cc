@@ -94,14 +94,14 @@ etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 995
 etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
 etcd_disk_wal_fsync_duration_seconds_count 1000
 etcd_server_quota_backend_bytes 1.1e9)");
-  EXPECT_EQ(on("disks"), "note: m2: WAL sync p99 is about 911 ms");
-  EXPECT_EQ(on("quota"), "ok: the largest database takes 1.0 GB");
+  EXPECT_EQ(on("disks"), "problem: m2: WAL sync p99 is about 911 ms");
+  EXPECT_EQ(on("quota"), "problem: m2: 1.0 GB of 1.1 GB (91%)");
   set_metrics(1, R"(etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"} 0
 etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
 etcd_disk_wal_fsync_duration_seconds_count 1000
-etcd_server_quota_backend_bytes 1.04e9)");
+etcd_server_quota_backend_bytes 1.2e9)");
   EXPECT_EQ(on("disks"), "problem: m2: WAL sync p99 is about 1024 ms");
-  EXPECT_EQ(on("quota"), "problem: m2: 1.0 GB of 1.0 GB (96%)");
+  EXPECT_EQ(on("quota"), "note: m2: 1.0 GB of 1.2 GB (83%)");
 }
 
 TEST_F(DiagnosisTest, NamesQuotasThatDiffer) {
@@ -140,8 +140,8 @@ TEST_F(DiagnosisTest, CertificatesAreJudgedByTimeLeft) {
   EXPECT_EQ(on("certificates"), "ok: a expires in 90 days");
   survey_.expiries.push_back({"b", 86'400.0 * 13});
   EXPECT_EQ(on("certificates"), "note: b expires in 13 days");
-  survey_.expiries.push_back({"d", 3600.0 * 23});
-  EXPECT_EQ(on("certificates"), "problem: d expires in 23 hours");
+  survey_.expiries.push_back({"d", 86'400.0 * 6});
+  EXPECT_EQ(on("certificates"), "problem: d expires in 6 days");
   survey_.expiries.push_back({"c", -10'800});
   EXPECT_EQ(on("certificates"), "problem: c expired 3 hours ago");
 }

@@ -64,7 +64,8 @@ class Files(unittest.TestCase):
         thresholds = {(rule["alert"], rule["labels"]["severity"], float(number) / (100 if rule["expr"].startswith("100 *") else 1))
                       for rule in support.rules() if "alert" in rule for number in re.findall(r"> ([\d.]+)", rule["expr"])}
         drawn = {(limit.alert, severities[limit.level], limit.value)
-                 for board in panels.ALL.values() for _, row in board.rows for panel in row for limit in panel.limits}
+                 for board in panels.ALL.values() for _, row in board.rows for panel in row for limit in panel.limits
+                 if limit.alert}
         self.assertTrue(drawn)
         self.assertEqual(drawn - thresholds, set())
 

@@ -74,7 +74,7 @@ class Doctor(DoctorCase):
         member = self.users(kind=self.kind, tls=tls).member
         found = self.doctor(member.client_url, f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")
         for what in (member.client_url, "--cacert", "--cert"):
-            self.assertRegex(found, f"note certificates: .*{what}.* expires in (48 hours|2 days)")
+            self.assertRegex(found, f"problem certificates: .*{what}.* expires in (48 hours|2 days)")
 
 
 class Services(DoctorCase):

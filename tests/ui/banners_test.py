@@ -172,7 +172,7 @@ class Banners(UiCase):
         faults = {f"{title} on {who}": text for title, text in shared.items() for who in ("member 1", "this proxy")} | {
             "A member reports an error": "gatehouse_disk_stalled 1",
             "Standby on member 1": "gatehouse_autopilot_standby 1",
-            "Near quota on member 1": "etcd_mvcc_db_total_size_in_bytes 96\netcd_server_quota_backend_bytes 100",
+            "Near quota on member 1": "etcd_mvcc_db_total_size_in_bytes 81\netcd_server_quota_backend_bytes 100",
             "The backup target is shared": "gatehouse_backup_enabled 1\ngatehouse_backup_other_writers 1",
             "Declarations were rejected": "gatehouse_proxy_declarations_rejected 1",
             "Templates are out of date": 'gatehouse_proxy_template_current{file="a"} 0',
