@@ -96,7 +96,7 @@ serve_existing_cluster() {
     printf 'That address has no TLS, so every user of this host can reach the cluster without a certificate.\n'
   fi
   if ! supports_automatic_mirrors; then
-    printf '\nThis etcd is older than 3.5.13 (3.4.31 in the 3.4 series), so the proxy only forwards. See docs/mirrors.md for --mirror.\n'
+    printf '\nThis etcd is older than 3.5.13 (3.4.31 in the 3.4 series), so the proxy only forwards. See docs/caching.md for --mirror.\n'
   elif [[ -z $key ]]; then
     printf '\nThe cluster has no key that you may read, so there is nothing to cache yet.\n'
   else

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""The manual quotes only messages that the servers have, and docs/messages.md has every one that needs an operator.
+"""The manual quotes only messages that the servers have, and docs/reference/messages.md has every one that needs an operator.
 
 The messages are read from the sources. For a new one, quote its beginning in the first column of a table in
-docs/messages.md, or add it to NO_ENTRY under the reason why it needs none.
+docs/reference/messages.md, or add it to NO_ENTRY under the reason why it needs none.
 """
 
 import errno

@@ -27,9 +27,9 @@ def main() -> int:
     index, architecture, testing = (pages[pathlib.Path("docs", name)] for name in ("README.md", "architecture.md", "testing.md"))
     problems += [f"docs/README.md: {page.name} is not listed" for page in pages
                  if page.parts[0] == "docs" and page.name != "README.md" and f"({page.name})" not in index]
-    problems += [f"docs/architecture.md: the map names {place}, which is not there"
+    problems += [f"docs/design/architecture.md: the map names {place}, which is not there"
                  for place in places(architecture) if not (ROOT / place).exists()]
-    problems += [f"docs/testing.md: there is no test {name}" for name in unknown_tests(testing)]
+    problems += [f"docs/design/testing.md: there is no test {name}" for name in unknown_tests(testing)]
     problems += [f"{file}: {problem}" for file, link in shipped_links()
                  for problem in broken_links(pathlib.Path("README.md"), f"[](docs/{link})", pages)]
     problems += [f"docs/README.md: {problem}" for problem in length_problems(index, pages)]

@@ -1,4 +1,4 @@
-// What strangers may send has limits, and each counts how often it has acted: docs/security.md has
+// What strangers may send has limits, and each counts how often it has acted: docs/reference/security.md has
 // a line for each, with its default.
 //
 // One set of counts for the process. The rooms that keep these limits know no metrics; programs

@@ -1,5 +1,5 @@
 // Whether a member may serve its data: pure functions from facts to a decision. survey.h gathers
-// the facts, and participant.h carries the decision out. docs/rules.md has the same table.
+// the facts, and participant.h carries the decision out. docs/design/rules.md has the same table.
 //
 // No fact is a time of day. The set of rows is closed: a state that they do not settle must stop,
 // keep its data and say why.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Regenerates docs/flags.md, docs/commands.md and docs/metrics.md.
+"""Regenerates docs/reference/flags.md, docs/reference/commands.md and docs/reference/metrics.md.
 
 Flags and commands come from the programs' --help, which is printed from their option tables. Metrics come from their
 registrations in the source, because a scrape omits every family that has no series yet.

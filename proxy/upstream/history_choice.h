@@ -1,6 +1,6 @@
-// Which history (docs/histories.md) a proxy uses when its endpoints have several, as when a member
+// Which history (docs/design/histories.md) a proxy uses when its endpoints have several, as when a member
 // is forced beside a running majority. Writes to the wrong one are lost, so in doubt the choice
-// does not change, even if calls then fail. docs/rules.md has the table.
+// does not change, even if calls then fail. docs/design/rules.md has the table.
 //
 // A member that reports no history, such as etcd, is judged by its cluster ID instead. Pure.
 #pragma once

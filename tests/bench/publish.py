@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Copies selected figures from results.md into docs/performance.md, its chart and the README.
+"""Copies selected figures from results.md into docs/reference/performance.md, its chart and the README.
 
 A page marks each table with <!-- generated: NAME --> and <!-- end -->; the text outside the markers is left alone.
 """
@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = "tests/bench/results.md"
-PAGES = ("README.md", "docs/performance.md")
+PAGES = ("README.md", "docs/reference/performance.md")
 CHART = "docs/images/throughput.svg"
 MISSING = "not measured"
 

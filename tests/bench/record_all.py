@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""Measures and records the tables of docs/performance.md. Needs a clean work tree and an idle machine.
+"""Measures and records the tables of docs/reference/performance.md. Needs a clean work tree and an idle machine.
 
 A failed part does not stop the others.
 """

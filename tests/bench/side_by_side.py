@@ -324,7 +324,7 @@ def add_options(parser, build=True):
     parser.add_argument("--rounds", type=int, default=MIN_ROUNDS, help="alternating rounds (default: %(default)s)")
     parser.add_argument("--seconds", type=float, default=10.0, help="length of each round (default: %(default)g)")
     parser.add_argument("--record", action=RecordAction, nargs=0, default=False,
-                        help="save the tables in results.md and update docs/performance.md; needs a clean work tree")
+                        help="save the tables in results.md and update docs/reference/performance.md; needs a clean work tree")
     parser.set_defaults(idle_load=False)
 
 

@@ -121,7 +121,7 @@ class Files(unittest.TestCase):
 
     def test_each_fault_gauge_has_a_banner_a_state_and_an_alert(self) -> None:
         root = DASHBOARDS.parent
-        gauges = set(re.findall(r"`gatehouse_(?!gateway_)(\w+)` \| gauge", (root / "docs/metrics.md").read_text()))
+        gauges = set(re.findall(r"`gatehouse_(?!gateway_)(\w+)` \| gauge", (root / "docs/reference/metrics.md").read_text()))
         self.assertLess(INFORMATIONAL, gauges)
         faults = {f"gatehouse_{name}" for name in gauges - INFORMATIONAL} | {
             "etcd_debugging_server_alarms", "etcd_network_active_peers", "etcd_server_has_leader", "etcd_server_quota_backend_bytes",

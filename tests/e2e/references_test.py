@@ -24,7 +24,7 @@ class References(support.Case):
             sections = (text.partition("\n") for text in re.split(r"(?m)^##+ ", page))
             return {command: set(re.findall(r"(?:[|-] `|: `|, `?)(--[\w-]+)", text)) for command, _, text in sections}
 
-        documented = flags((cluster.ROOT / "docs/commands.md").read_text(encoding="utf-8"))
+        documented = flags((cluster.ROOT / "docs/reference/commands.md").read_text(encoding="utf-8"))
         self.assertIn("--initial-cluster", documented["snapshot restore"])
         for command, names in flags("\n".join(references.commands_page(CTL))).items():
             self.assertEqual(names - documented[command], set(), command)

@@ -20,7 +20,7 @@ from tests.lib.cluster import GATEHOUSECTL, wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 MEMBER = os.environ.get("GATEHOUSE_MEMBER", cluster.OURS)
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/security.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/security.md"
 COUNTS = "gatehouse_limits_reached_total"
 BROWSERS = ("--host-whitelist=127.0.0.1,good.example", "--cors=http://good.example:80")
 

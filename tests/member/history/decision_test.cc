@@ -1,4 +1,4 @@
-// The tables of docs/rules.md, checked over all combinations of facts.
+// The tables of docs/design/rules.md, checked over all combinations of facts.
 #include "member/history/decision.h"
 
 #include <gtest/gtest.h>

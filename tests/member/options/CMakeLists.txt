@@ -3,6 +3,6 @@ gatehouse_test(test_member_options
   DEPS member_options)
 if(TARGET test_member_options)
   target_compile_definitions(test_member_options PRIVATE
-    GATEHOUSE_OPTIONS_PAGE="${CMAKE_SOURCE_DIR}/docs/flags.md"
+    GATEHOUSE_OPTIONS_PAGE="${CMAKE_SOURCE_DIR}/docs/reference/flags.md"
     GATEHOUSE_ORACLE_PROGRAM="${CMAKE_SOURCE_DIR}/build/oracle/usr/bin/etcd")
 endif()

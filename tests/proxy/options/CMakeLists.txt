@@ -1,5 +1,5 @@
 gatehouse_test(test_proxy_options SOURCES options_test.cc route_options_test.cc DEPS proxy_options)
 if(TARGET test_proxy_options)
   target_compile_definitions(test_proxy_options PRIVATE
-    GATEHOUSE_OPTIONS_PAGE="${CMAKE_SOURCE_DIR}/docs/flags.md")
+    GATEHOUSE_OPTIONS_PAGE="${CMAKE_SOURCE_DIR}/docs/reference/flags.md")
 endif()
