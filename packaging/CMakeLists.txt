@@ -52,8 +52,7 @@ endforeach()
 foreach(component member proxy tools)
   install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION share/doc/gatehouse-${component} RENAME copyright
     COMPONENT ${component})
-  install(FILES ${CMAKE_SOURCE_DIR}/README.md DESTINATION share/doc/gatehouse-${component} COMPONENT ${component})
-  install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/gatehouse-${component} COMPONENT ${component})
+  install(CODE "set(package gatehouse-${component})" SCRIPT InstallManual.cmake COMPONENT ${component})
 endforeach()
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/dashboards)

@@ -164,7 +164,7 @@ def quotes_of(page: str) -> list[str]:
 
 SOURCES = [Source(file.relative_to(ROOT).as_posix(), file.read_text("utf-8")) for top in ("common", "etcd", "member", "proxy")
            for file in sorted((ROOT / top).rglob("*")) if file.suffix in (".cc", ".h") and file.parent.name != "sim"]
-QUOTES = quotes_of("messages.md")
+QUOTES = quotes_of("reference/messages.md")
 
 
 def without_entry(sources: list[Source]) -> list[Message]:
@@ -177,7 +177,7 @@ class Messages(unittest.TestCase):
     def test_every_quoted_message_exists(self) -> None:
         texts = "\n".join(text for source in SOURCES for text in source.literals)
         system_errors = {os.strerror(number).lower() for number in errno.errorcode}
-        for page in ("messages.md", "troubleshoot.md"):
+        for page in ("reference/messages.md", "troubleshoot.md"):
             quotes = quotes_of(page)
             self.assertTrue(quotes, page)
             self.assertEqual([quote for quote in quotes if quote not in texts and quote.lower() not in system_errors], [], page)

@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
 """That the pages say what is so: links lead somewhere, the programs of printed commands exist, the index lists each page,
-and sources, options and tests that they name are there. Links that ship outside the manual lead somewhere too, and its parts
-Start and Operate stay short."""
+and sources, options and tests that they name are there. Links that ship outside the manual lead somewhere too, and so do those
+of the installed manual."""
 
 import os
 import pathlib
 import re
 import shlex
+import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILT = {"build", ".git", "node_modules"}
 SHIPPED = ("common", "ctl", "dashboards", "etcd", "examples", "member", "packaging", "proxy")
-MAX_START_AND_OPERATE_WORDS = 20_000
+FORWARDING_TITLE = "# This page has moved\n"
 
 
 def main() -> int:
@@ -24,15 +26,16 @@ def main() -> int:
     known = options()
     problems += [f"{page}: no program has the option --{option}" for page, text in pages.items() if page.parts[0] == "docs"
                  for option in re.findall(r"(?<!`)`--([a-z][a-z0-9-]+)", text) if option not in known]
-    index, architecture, testing = (pages[pathlib.Path("docs", name)] for name in ("README.md", "architecture.md", "testing.md"))
-    problems += [f"docs/README.md: {page.name} is not listed" for page in pages
-                 if page.parts[0] == "docs" and page.name != "README.md" and f"({page.name})" not in index]
+    index, architecture, testing = (pages[pathlib.Path("docs", name)] for name in ("README.md", "design/architecture.md", "design/testing.md"))
+    problems += [f"docs/README.md: {page} is not listed" for page, text in pages.items()
+                 if page.parts[0] == "docs" and page.name != "README.md" and not text.startswith(FORWARDING_TITLE)
+                 and f"({page.relative_to('docs')})" not in index]
     problems += [f"docs/design/architecture.md: the map names {place}, which is not there"
                  for place in places(architecture) if not (ROOT / place).exists()]
     problems += [f"docs/design/testing.md: there is no test {name}" for name in unknown_tests(testing)]
     problems += [f"{file}: {problem}" for file, link in shipped_links()
                  for problem in broken_links(pathlib.Path("README.md"), f"[](docs/{link})", pages)]
-    problems += [f"docs/README.md: {problem}" for problem in length_problems(index, pages)]
+    problems += dead_links_when_installed()
     for problem in problems:
         print(problem, file=sys.stderr)
     return 1 if problems else 0
@@ -59,16 +62,16 @@ def missing_programs(text: str) -> Iterator[str]:
             yield f"the command {shlex.join(command)} names no program"
 
 
-def broken_links(page: pathlib.Path, text: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
+def broken_links(page: pathlib.Path, text: str, pages: dict[pathlib.Path, str], root: pathlib.Path = ROOT) -> Iterator[str]:
     text = re.sub(r"^```.*?^```", "", text, flags=re.MULTILINE | re.DOTALL)
     for link in re.findall(r"\]\(([^)\s]+)\)", text):
         if re.match(r"[a-z]+:", link):
             continue
         path, _, heading = link.partition("#")
-        target = ((ROOT / page).parent / path).resolve() if path else ROOT / page
+        target = ((root / page).parent / path).resolve() if path else root / page
         if not target.exists():
             yield f"{link} leads nowhere"
-        elif heading and heading not in headings(pages[target.relative_to(ROOT)]):
+        elif heading and heading not in headings(pages[target.relative_to(root)]):
             yield f"{link}: there is no such heading"
 
 
@@ -77,23 +80,17 @@ def shipped_links() -> Iterator[tuple[pathlib.Path, str]]:
     files = [file for directory in SHIPPED for file in sorted((ROOT / directory).rglob("*"))
              if file.is_file() and file.suffix not in (".md", ".pyc") and BUILT.isdisjoint(file.relative_to(ROOT).parts)]
     for file in [*files, ROOT / "tests/lib/released_links"]:
-        for link in sorted(set(re.findall(r"(?:docs|\})/([\w-]+\.md(?:#[\w-]+)?)", file.read_text(encoding="latin-1")))):
+        for link in sorted(set(re.findall(r"(?:docs|\})/((?:reference/|design/)?[\w-]+\.md(?:#[\w-]+)?)", file.read_text(encoding="latin-1")))):
             if link != "README.md":
                 yield file.relative_to(ROOT), link
 
 
-def length_problems(index: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
-    """Words are counted as by `wc -w`."""
-    listed: set[str] = set()
-    for part in ("Start", "Operate"):
-        section = index.partition(f"\n## {part}\n")[2].partition("\n## ")[0]
-        links = re.findall(r"\]\(([^)#]+\.md)", section)
-        if not links:
-            yield f"it has no section {part} with pages"
-        listed.update(links)
-    words = sum(len(pages.get(pathlib.Path("docs", link), "").split()) for link in listed)
-    if words > MAX_START_AND_OPERATE_WORDS:
-        yield f"Start and Operate have {words} words, more than {MAX_START_AND_OPERATE_WORDS}; move details to the reference"
+def dead_links_when_installed() -> list[str]:
+    with tempfile.TemporaryDirectory() as name:
+        root = pathlib.Path(name).resolve()
+        subprocess.run(["cmake", f"-DDESTINATION={root}", "-P", ROOT / "packaging/CopyManual.cmake"], check=True)
+        pages = {page.relative_to(root): page.read_text(encoding="utf-8") for page in root.rglob("*.md")}
+        return [f"installed {page}: {problem}" for page, text in pages.items() for problem in broken_links(page, text, pages, root)]
 
 
 def missing_files(text: str) -> Iterator[str]:

@@ -21,7 +21,7 @@ VERSION = output(cluster.ROOT / "packaging/version")
 
 class Version(unittest.TestCase):
     def test_file_names_and_image_tags(self) -> None:
-        files = [*cluster.ROOT.glob("*.md"), *cluster.ROOT.glob("docs/*.md"), *cluster.ROOT.glob("examples/**/*")]
+        files = [*cluster.ROOT.glob("*.md"), *cluster.ROOT.glob("docs/**/*.md"), *cluster.ROOT.glob("examples/**/*")]
         named = [(str(file), version) for file in files if file.is_file()
                  for version in re.findall(r"(?:gatehouse(?:-[a-z]+_|[-:])|newTag: \"?)(\d+\.\d+\.\d+)", file.read_text("latin-1"))]
         self.assertGreater(len(named), 5)

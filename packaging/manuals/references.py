@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Regenerates docs/reference/flags.md, docs/reference/commands.md and docs/reference/metrics.md.
+"""Regenerates flags.md, commands.md and metrics.md in docs/reference.
 
 Flags and commands come from the programs' --help, which is printed from their option tables. Metrics come from their
 registrations in the source, because a scrape omits every family that has no series yet.
@@ -249,7 +249,7 @@ def metrics_page() -> Iterator[str]:
     yield from ("# Metric reference", NOTICE)
     yield ("Members serve Prometheus metrics at `/metrics`. The proxy serves its own at `/proxy/metrics`; its `/metrics` "
            "returns a member's.\nThe layer-4 gateway serves `/metrics` on `--metrics-addr`. "
-           "See [monitoring](monitoring.md) for dashboards and alerts.")
+           "See [monitoring](../monitoring.md) for dashboards and alerts.")
     yield ("A metric may be absent until its feature is used. Proxy metrics of a named route also have a `route` label.\n"
            "Prometheus's standard `process_*` metrics are exported too.")
     metrics = sorted({metric for metric in registered_metrics() if not metric.name.startswith("process_")})
@@ -263,7 +263,7 @@ def metrics_page() -> Iterator[str]:
 def pages(member: pathlib.Path, proxy: pathlib.Path, ctl: pathlib.Path) -> dict[pathlib.Path, str]:
     commands = map(as_list, link_repeated_flags(merge_shared_flags(list(commands_page(ctl)))))
     parts = {"flags.md": map(shorten_deprecated, flags_page(member, proxy)), "commands.md": commands, "metrics.md": metrics_page()}
-    return {ROOT / "docs" / name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
+    return {ROOT / "docs/reference" / name: "\n\n".join(paragraphs) + "\n" for name, paragraphs in parts.items()}
 
 
 def main() -> None:

@@ -84,7 +84,7 @@ struct Metrics {
                                                      "coalescing")) {
     const metrics::Family<metrics::Counter> by_reason = registry.counter_family(
         "gatehouse_proxy_cache_forwarded_total",
-        "Range requests that no mirror served, by reason. See mirrors.md.", {"reason"});
+        "Range requests that no mirror served, by reason. See docs/caching.md.", {"reason"});
     for (const std::string_view name : kForwardedNames) forwarded.push_back(by_reason.with({name}));
   }
 

@@ -24,7 +24,7 @@ class Secrets(AuthCase):
             self.assertEqual([line[:600] for line in text.splitlines() if any(each in line for each in (MARK, *more))], [])
 
     def test_these_tests_know_every_secret_flag(self) -> None:
-        manual = "".join((cluster.ROOT / f"docs/{page}.md").read_text() for page in ("flags", "commands"))
+        manual = "".join((cluster.ROOT / f"docs/reference/{page}.md").read_text() for page in ("flags", "commands"))
         self.assertEqual(set(re.findall(r"--([\w-]*(?:password|secret|jwt)[\w-]*)", manual)),
                          {"password", "discovery-password", "dest-password", "new-user-password", "no-password", "auth-jwt-token"})
 

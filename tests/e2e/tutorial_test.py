@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""Runs the `console` blocks of the tutorial and the README, on free ports.    tutorial_test.py [--proxy PROGRAM] [TEST]
+"""Runs the `console` blocks of the README and the manual, on free ports.    tutorial_test.py [--proxy PROGRAM] [TEST]
 
 Each command must succeed and print the lines that follow it on the page, where "..." matches any text.
 """
@@ -21,7 +21,7 @@ TIMEOUT_S = 150
 def steps(page: str) -> list[tuple[str, str]]:
     """Pairs of a command and its expected output."""
     session = "".join(re.findall(r"(?ms)^```console\n(.*?)^```", page))
-    return re.findall(r"(?m)^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", session)
+    return re.findall(r"(?m)^\$ (.*<<'END'\n(?:.*\n)*?END$|(?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", session)
 
 
 def script_for(command: str) -> str:
@@ -64,14 +64,25 @@ class Pages(support.Case):
         self.follow(port.sub(lambda found: free[found[0]], page))
 
     def test_readme(self) -> None:
-        """Its examples need what the quickstart starts: three members, and a proxy that serves DNS."""
+        self.follow_after_quickstart("README.md")
+
+    def follow_after_quickstart(self, path: str) -> None:
+        """The examples need what the quickstart starts: three members, and a proxy that serves DNS."""
         members = self.enterContext(cluster.EtcdCluster(3, self.scratch(), ["--autopilot"], kind=cluster.OURS))
         dns_port = str(cluster.free_port())
         proxy = self.proxy(members.endpoints, "--advertise-client-url=", f"--dns-addr=127.0.0.1:{dns_port}",
                            "--dns-zones=cluster.local", "--services-address=127.0.0.1")
-        ports = {"23790": proxy.endpoint.rpartition(":")[2], "1053": dns_port}
-        page = (cluster.ROOT / "README.md").read_text(encoding="utf-8")
-        self.follow(re.sub("|".join(ports), lambda found: ports[found[0]], page))
+        page = (cluster.ROOT / path).read_text(encoding="utf-8")
+        port = re.compile(r"\b([12]\d{4}|2379|1053)\b")
+        ports = {printed: str(cluster.free_port()) for printed in set(port.findall(page))}
+        ports |= {"23790": proxy.endpoint.rpartition(":")[2], "1053": dns_port}
+        ports |= {printed: each.rpartition(":")[2] for printed, each in zip(("2379", "12379", "22379"), members.endpoints)}
+        self.follow(port.sub(lambda found: ports[found[0]], page))
+
+
+for guide in sorted((cluster.ROOT / "docs").glob("*.md")):
+    if guide.name != "tutorial.md" and "```console" in guide.read_text(encoding="utf-8"):
+        setattr(Pages, f"test_{guide.stem}", lambda self, name=guide.name: self.follow_after_quickstart(f"docs/{name}"))
 
 
 if __name__ == "__main__":
