@@ -100,12 +100,6 @@ Exit service_entry(const Invocation& in, std::string& json) {
   return {};
 }
 
-// The name of the instance in DNS, which is not the declared one if another host has that.
-std::string name_in_use(const JsonValue& service) {
-  const std::string key = service["key"].text();
-  return key.empty() ? service["instance"].text() : key.substr(key.rfind('/') + 1);
-}
-
 // The declared name of the instance that the command line means. Without --instance, that is the
 // only one of the service, or else empty for the proxy's default.
 std::string declared_instance(const Invocation& in, const JsonValue& page) {

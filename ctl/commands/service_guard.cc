@@ -30,6 +30,7 @@ Exit DrainGuard::check() {
 Exit DrainGuard::count(bool& listed) {
   std::set<std::string> names;
   std::set<std::string> leaving;
+  std::set<std::string> own_names;  // after a change, their records have their former addresses
   for (const JsonValue& instance : guarded_) {
     if (instance["name"].is_null()) return {kExitError, "the proxy is too old for --min-healthy"};
     if (instance["address"].text().empty()) {
@@ -37,6 +38,7 @@ Exit DrainGuard::count(bool& listed) {
     }
     names.insert(instance["name"].text());
     leaving.insert(instance["address"].text());
+    own_names.insert(name_in_use(instance) + '.' + instance["name"].text());
   }
   for (const std::string& name : names) {
     std::string path = "/cluster/services?state=healthy";
@@ -49,7 +51,8 @@ Exit DrainGuard::count(bool& listed) {
     std::set<std::string> addresses;  // a renamed host may have two records
     for (const JsonValue& each : page["instances"].elements()) {
       if (each["service"].text() != name) continue;
-      const bool own = leaving.contains(each["address"].text());
+      const bool own = leaving.contains(each["address"].text()) ||
+                       own_names.contains(each["instance"].text() + '.' + name);
       listed = listed || own;
       if (!own) addresses.insert(each["address"].text());
     }

@@ -110,6 +110,11 @@ Status read_listing(Client& client, etcd::ServiceListing& listing) {
   return Status();
 }
 
+std::string name_in_use(const JsonValue& service) {
+  const std::string key = service["key"].text();
+  return key.empty() ? service["instance"].text() : key.substr(key.rfind('/') + 1);
+}
+
 void add_parameter(std::string& path, std::string_view name, std::string_view value) {
   constexpr std::string_view kHex = "0123456789ABCDEF";
   if (value.empty()) return;

@@ -42,6 +42,10 @@ class LocalProxy {
 // Makes the listing's reads by the KV API, so the endpoints may be any etcd.
 Status read_listing(Client& client, etcd::ServiceListing& listing);
 
+// Of an item of LocalProxy::list(): its instance name in DNS, which is not the declared one if
+// another host has that.
+std::string name_in_use(const JsonValue& service);
+
 // Appends a query parameter, unless its value is empty.
 void add_parameter(std::string& path, std::string_view name, std::string_view value);
 

@@ -101,8 +101,12 @@ void Agent::guard_drain(const std::string& id, uint64_t min_healthy, uint64_t de
   if (now >= deadline_ms)
     return done(unavailable("not drained: the members did not answer in time"));
   std::erase_if(guards_, [](const DrainGuard& guard) { return guard.finished(); });
-  guards_.emplace_back(loop_, members_, options_.services.prefix, std::move(leaving), min_healthy,
-                       deadline_ms - now, [this, id, done = std::move(done)](const Status& status) {
+  const auto is_leftover = [this](const std::string& key, int64_t lease) {
+    return services_->is_leftover(key, lease);
+  };
+  guards_.emplace_back(loop_, members_, options_.services.prefix, std::move(leaving), is_leftover,
+                       min_healthy, deadline_ms - now,
+                       [this, id, done = std::move(done)](const Status& status) {
                          // A failed transaction may have deleted the records all the same.
                          status.ok() ? services_->set_leaving(id, true) : services_->verify();
                          done(status);

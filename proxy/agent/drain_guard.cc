@@ -12,10 +12,11 @@
 namespace gatehouse::agent {
 
 DrainGuard::DrainGuard(env::Executor& executor, rpc::CallTarget& members, std::string prefix,
-                       std::vector<Instance> leaving, uint64_t min_healthy, uint64_t timeout_ms,
-                       Done done)
+                       std::vector<Instance> leaving, IsLeftover is_leftover, uint64_t min_healthy,
+                       uint64_t timeout_ms, Done done)
     : keys_(std::move(prefix)),
       leaving_(std::move(leaving)),
+      is_leftover_(std::move(is_leftover)),
       min_healthy_(min_healthy),
       done_(std::move(done)),
       caller_(executor, members, timeout_ms),
@@ -64,7 +65,7 @@ Status DrainGuard::add_service(const std::string& directory,
   for (const mvccpb::KeyValue& record : records.kvs()) {
     if (record.key().find('/', directory.size()) != std::string::npos) continue;  // another service
     const auto live = etcd::parse_live_record(record.value());
-    if (!live || live->state != "healthy") continue;
+    if (!live || live->state != "healthy" || is_leftover_(record.key(), record.lease())) continue;
     // After a change of its declaration, an instance's own record has its former address.
     const auto own = std::ranges::find_if(leaving_, [&record](const Instance& each) {
       return each.key == record.key() || each.other_keys.contains(record.key());

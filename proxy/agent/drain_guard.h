@@ -30,9 +30,13 @@ class DrainGuard {
   // may have been deleted.
   using Done = std::function<void(const Status&)>;
 
+  // Whether a record is about to disappear, and must not be counted.
+  using IsLeftover = std::function<bool(const std::string& key, int64_t lease)>;
+
   // `leaving` is not empty. `done` is called once, from a later turn. The references outlive it.
   DrainGuard(env::Executor& executor, rpc::CallTarget& members, std::string prefix,
-             std::vector<Instance> leaving, uint64_t min_healthy, uint64_t timeout_ms, Done done);
+             std::vector<Instance> leaving, IsLeftover is_leftover, uint64_t min_healthy,
+             uint64_t timeout_ms, Done done);
 
   bool finished() const { return !caller_.busy(); }
 
@@ -46,6 +50,7 @@ class DrainGuard {
 
   const etcd::ServiceKeys keys_;
   const std::vector<Instance> leaving_;
+  const IsLeftover is_leftover_;
   const uint64_t min_healthy_;
   const Done done_;
   std::set<std::string> directories_;  // of their services

@@ -99,6 +99,17 @@ class KeepIfLost(TroubleCase):
         wait_for(lambda: socket.inet_aton("127.0.0.2") in dns_message.ask(self.dns_port, name) and self.addresses() == 1, "the name")
         self.assertIn("web, a, 127.0.0.2:", self.service(new, "list")[1])
 
+    def test_a_drain_deletes_an_inherited_marker_with_a_role_for_only_some_statuses(self):
+        self.enable_auth()
+        self.admin("role grant-permission host readwrite --prefix /skydns-status/local/cluster/web/")
+        flags = ("--user=host:pw", "--services-address=127.0.0.1")
+        before = self.host([{"name": "web", "instance": "a", "port": 80, "check": "none", "keep-if-lost": "1h"}], *flags)
+        wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+        before.kill()
+        after = self.host(unchecked("db", "web", instance="b"), *flags)
+        self.assertEqual(self.service(after, "drain", "web")[0], 0)
+        self.assertNotIn("#keep", self.admin("get --prefix /skydns-status/"))
+
     def test_a_service_that_was_removed_during_a_crash_is_kept_only_while_it_responds(self):
         application, port = self.application()
         flags = (f"--data-dir={self.scratch()}", "--services-address=127.0.0.1")
@@ -163,6 +174,15 @@ class OneHost(TroubleCase):
             self.assertEqual(self.service(host, "add", "web", f"--port={cluster.free_port()}", change, "--interval=1h")[0], 0)
             self.assertIn("would have 0 healthy instances", self.service(host, "drain", "web", "--min-healthy=1")[2])
             self.assertIn('"port":80', self.admin("get --prefix /skydns/"))
+
+    def test_the_guard_does_not_count_the_record_of_the_previous_process(self):
+        flags = ("--services-address=127.0.0.1", f"--data-dir={self.scratch()}")
+        before = self.agent(unchecked("web", instance="old"), *flags)
+        self.settle(old_web="healthy")
+        before.kill()
+        after = self.agent([{"name": "web", "instance": "new", "port": 81, "check": "none"}], *flags)
+        wait_for(lambda: "web/new" in self.admin("get --prefix /skydns-hosts/known/"), "the host's record")
+        self.assertIn("would have 0 healthy instances", self.service(after, "drain", "web", "--min-healthy=1")[2])
 
     def test_no_guarded_drain_follows_its_reported_failure(self):
         link = self.enterContext(Relay(self.member))

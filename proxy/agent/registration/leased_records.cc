@@ -366,8 +366,7 @@ void LeasedRecords::on_held(const std::vector<mvccpb::KeyValue>& holders,
 }
 
 void LeasedRecords::offer(const std::string& key, const std::string& their_value, bool lingering) {
-  const auto wanted = records_.wanted.find(key);
-  if (wanted == records_.wanted.end() || !wanted->second.claimed) return;
+  if (!records_.wanted.contains(key) || !records_.wanted.at(key).claimed) return;
   hooks_.on_taken(key, their_value, lingering);
 }
 

@@ -108,6 +108,8 @@ void LocalServices::on_reconnected() {
   records_.reconcile();
   statuses_.reconcile();
   for (auto& [keep_s, lease] : markers_) lease.reconcile();
+  // These are read again only when an instance needs them.
+  for (const auto& [key, instance] : instances_) survey_.forget({instance.keys.directory, true});
   audit(Read::Repeat::kAfterReconnect);
 }
 
@@ -250,9 +252,11 @@ void LocalServices::on_written(const std::string& key, bool accepted) {
   LocalInstance* const instance = instance_at(key);
   if (instance == nullptr || instance->key != key) return;
   instance->inherits = instance->inherits && !accepted;
-  const bool changed = std::exchange(instance->refused, !accepted) == accepted;
+  // Whatever has deleted the record may have deleted its marker, whose own audits are rare.
+  const auto lease = markers_.find(instance->service.keep_s);
+  if (accepted && lease != markers_.end() && has_marker(key)) lease->second.reconcile();
+  if (std::exchange(instance->refused, !accepted) == accepted) host_timer_.arm(0);
   reconcile(*instance);
-  if (changed) publish_host();
 }
 
 LocalInstance* LocalServices::instance_at(const std::string& key) {

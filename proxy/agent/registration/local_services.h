@@ -60,6 +60,10 @@ class LocalServices {
   const std::map<std::string, LocalInstance>& instances() const { return instances_; }
   // Whether this process has written a marker beside the record at this key, or may have.
   bool has_marker(const std::string& key) const;
+  // Whether a record is on this host's current or previous lease, but no instance has its key.
+  bool is_leftover(const std::string& key, int64_t lease) {
+    return records_.is_own_lease(lease) && instance_at(key) == nullptr;
+  }
   // See LocalInstance::leaving. `id` is that of a declaration, or kWholeHost.
   void set_leaving(const std::string& id, bool leaving);
 

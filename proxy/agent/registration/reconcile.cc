@@ -53,12 +53,11 @@ std::string key_beside(const LocalInstance& instance, const Facts::Rival& rival)
 bool is_stale_marker(const LocalInstance& instance, const Facts& facts, const Finding& marker,
                      bool registered) {
   if (marker.record.host != instance.host || marker.record.keep_s == 0) return false;
-  const bool keeps = instance.service.keep_s != 0;
-  const bool ends = is_down(facts.state) || facts.state == State::kStopping;
-  if (possible_keys(instance).contains(marker.key)) {
-    return ends || (registered && (marker.key != instance.key || !keeps));
+  if (!possible_keys(instance).contains(marker.key)) {
+    return marker.record.port == instance.service.port;
   }
-  return marker.record.port == instance.service.port && (ends || keeps);
+  if (is_down(facts.state) || facts.state == State::kStopping) return true;
+  return registered && (marker.key != instance.key || instance.service.keep_s == 0);
 }
 
 // Only its exact value or its lease proves that a record is ours to delete. Another one that leads
@@ -100,7 +99,7 @@ void add_registration(const LocalInstance& instance, const Facts& facts, const s
 
 }  // namespace
 
-// A directory can hold a whole fleet, so it is read only for what a restart may have left.
+// A directory can hold a whole fleet, so it is read only for what a restart or restore has left.
 std::vector<Read> reads_for(const LocalInstance& instance, const Facts& facts) {
   using Repeat = Read::Repeat;
   const bool keeps = instance.service.keep_s != 0;
@@ -111,13 +110,13 @@ std::vector<Read> reads_for(const LocalInstance& instance, const Facts& facts) {
     const bool decides_name = key == instance.keys.plain && keeps && (down || displaced);
     // A restore can bring back a marker.
     const Repeat repeat = decides_name ? Repeat::kAtAudits : Repeat::kAfterReconnect;
-    reads.push_back({key, /*markers=*/true, repeat, /*essential=*/keeps});
+    reads.push_back({key, /*markers=*/true, repeat});
     if (down && instance.inherits) reads.push_back({key, /*markers=*/false, Repeat::kNever});
   }
   if (displaced) reads.push_back({instance.keys.plain, /*markers=*/false, Repeat::kAtAudits});
   if (displaced) reads.push_back({instance.plain_status, /*markers=*/false, Repeat::kAtAudits});
   const std::string& directory = instance.keys.directory;
-  reads.push_back({directory, /*markers=*/true, Repeat::kNever, /*essential=*/keeps});
+  if (down || (keeps && instance.inherits)) reads.push_back({directory, /*markers=*/true});
   if (facts.state == State::kDrained && facts.restarted) {
     const std::string& scope = facts.drained_domain.empty() ? directory : facts.drained_domain;
     reads.push_back({scope, /*markers=*/false, Repeat::kAtAudits});

@@ -51,7 +51,6 @@ struct Read {
   std::string key;                 // or a directory, with a trailing slash
   bool markers;                    // otherwise the keys themselves
   Repeat repeat = Repeat::kNever;  // when its result is no longer trusted
-  bool essential = true;           // false: not worth a call of its own if the role denies a batch
 };
 
 // A record or marker that a read has found.

@@ -19,7 +19,6 @@ Survey::Survey(env::Executor& executor, rpc::CallTarget& members, net::Dialer& d
 
 const std::vector<Finding>* Survey::result(const Read& read, bool again) {
   Entry& entry = entries_[{read.key, read.markers}];
-  entry.essential = read.essential;
   entry.due = entry.due || again;
   if (entry.due && !caller_.busy() && !timer_.armed()) timer_.arm(0);
   return entry.result ? &*entry.result : nullptr;
@@ -52,10 +51,8 @@ void Survey::read_next() {
   constexpr uint64_t kRetryMs = 1000;
   etcdserverpb::TxnRequest request;
   std::vector<Id> asked;
-  bool essential = false;
   for (const auto& [id, entry] : entries_) {
-    if (!entry.due || (!asked.empty() && entry.essential != essential)) continue;
-    essential = entry.essential;
+    if (!entry.due) continue;
     const auto& [key, markers] = asked.emplace_back(id);
     if (key.ends_with('/')) {
       *request.add_success()->mutable_request_range() =
@@ -73,8 +70,7 @@ void Survey::read_next() {
     const bool denied =
         status.code() == StatusCode::kPermissionDenied || etcd::errors::kUserEmpty.matches(status);
     // A role may cover only some of the services.
-    const bool split =
-        asked.size() > 1 && (etcd::errors::kTooManyOps.matches(status) || (denied && essential));
+    const bool split = asked.size() > 1 && (etcd::errors::kTooManyOps.matches(status) || denied);
     if (split) batch_ = asked.size() / 2;
     timer_.arm(status.ok() || denied || split ? 0 : kRetryMs);
     if (split || (!status.ok() && !denied)) return;

@@ -40,7 +40,6 @@ class Survey {
   struct Entry {
     std::optional<std::vector<Finding>> result;
     bool due = true;
-    bool essential = false;
     std::shared_ptr<kept::PortProbes::Probe> probe;
   };
 

@@ -354,6 +354,25 @@ TEST_F(KeepIfLost, ADrainHoldsAfterARenameThatAlsoRemovedTheField) {
   });
 }
 
+TEST_F(KeepIfLost, ADrainHoldsAfterARestoreOfTheMarkerOfAFormerName) {
+  const std::string marker = "/skydns-status/local/cluster/web/a#keep";
+  const std::string value = cluster_.keys().at(marker);
+  web_.instance = "b";
+  start_host();
+  pass(2 * kTtlMs);
+  cluster_.grant(1, 3600);
+  cluster_.put(marker, value, /*lease=*/1);
+  host_->on_reconnected();
+  expect_late_reader_to_drop([this] { set_drained(true); });
+}
+
+TEST_F(KeepIfLost, AMarkerThatWasDeletedWithItsRecordReturnsWithIt) {
+  const auto before = cluster_.keys();
+  for (const auto& [key, value] : before) cluster_.remove(key);
+  pass(2 * kTtlMs + 5000);
+  EXPECT_EQ(cluster_.keys(), before);
+}
+
 TEST_F(KeepIfLost, ADrainedHolderKeepsItsNameAndStaysListed) {
   const auto clone = start_clone();
   pass(1000);
