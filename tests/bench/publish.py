@@ -128,10 +128,8 @@ def median(figure: str) -> str:
 
 def summary(results: Results) -> str:
     return table(["Members: median (range)", "gatehouse-member", results.server(WRITES, "etcd")], [
-        results.down((f"{FIXED_PUTS}, three members: CPU per put, µs", WRITES, FIXED_PUTS), 3),
-        results.down(("The same: p99 latency, ms", WRITES, FIXED_PUTS), 2),
-        results.rates(("Puts per second, one member, 256 in flight", ONE, "put", "16 x 16")),
-        results.down(("Puts per second with etcd's `benchmark` tool, three members, 1,000 clients", ETCD_TOOL, TOOL_PUTS), 1),
+        results.down((f"Three members at {FIXED_PUTS}: p99 latency, ms", WRITES, FIXED_PUTS), 2),
+        results.down(("Three members with 1,000 clients of etcd's `benchmark` tool: puts per second", ETCD_TOOL, TOOL_PUTS), 1),
         *(results.across(each) for each in (FAILOVER, MEMORY[0]))])
 
 
@@ -149,25 +147,19 @@ def proxy_summary(results: Results) -> str:
     proxies = ["gatehouse-proxy", results.server(PROXY, "etcd grpc-proxy"), results.server(PROXY, "HAProxy")]
 
     def rate(label: str, load: str) -> list[str]:
-        return [label, *(median(results.figure((label, PROXY, results.server(PROXY, "etcd"), load, proxy), 0, 0)) for proxy in proxies), ""]
+        return [label, *(median(results.figure((label, PROXY, results.server(PROXY, "etcd"), load, proxy), 0, 0)) for proxy in proxies)]
 
     def cached(label: str, load: str, column: int) -> list[str]:
-        return [label, *(caching_figures(results, "plain", load, proxy)[column] for proxy in ("gatehouse", "etcd")), "", ""]
+        return [label, *(caching_figures(results, "plain", load, proxy)[column] for proxy in ("gatehouse", "etcd")), ""]
 
-    def against_direct(label: str, choose: Callable[[list[float]], float]) -> list[str]:
-        columns = ([float(row[column]) for row in results.rows(DISTANCE)[2:] if row[column] != "fails"] for column in (4, 5))
-        return [label, *(f"{choose(ratios):.2f}" if ratios else MISSING for ratios in columns), "", ""]
-
-    *dns, consul = results.down(("CPU per DNS query (A), µs", DNS, "A"), 2)
-    return table(["Proxies", *proxies, "Consul"], [
-        against_direct("Time as a multiple of a direct connection's, 20 ms from the members: median", statistics.median),
-        against_direct("The same in the worst workload that the proxy supports", max),
-        rate("Gets per second in front of etcd, one client", "Get, 1 × 1"),
-        rate("Gets per second in front of etcd, 256 in flight", "Get, 16 × 16"),
-        [*results.down(("Events per second to 10,000 watchers", MIRRORS, "events to 10,000 watchers of one range", "16 x 1"), 1), "", ""],
+    delays = ([float(row[column]) for row in results.rows(DISTANCE)[2:] if row[column] != "fails"] for column in (4, 5))
+    return table(["Proxy", *proxies], [
+        rate("Reads per second in front of etcd, one at a time", "Get, 1 × 1"),
+        rate("Reads per second in front of etcd, 256 at once", "Get, 16 × 16"),
+        ["Latency relative to connecting directly, 20 ms from the members",
+         *(f"{statistics.median(ratios):.2f}" if ratios else MISSING for ratios in delays), ""],
         cached("Watches on the members for 1,000 watchers of ten prefixes", "watches", 0),
-        [*dns, "", "", consul],
-        cached("Calls per second to the members for 40 cached reads per second", "reads", 1)])
+        cached("Requests per second to the members for 40 cached reads per second", "reads", 1)])
 
 
 def caching(results: Results) -> str:
