@@ -17,15 +17,29 @@ percent_encoded() {
   done
 }
 
+# What the proxy reports about its members and the cluster, one problem on each line.
+problems() { ask '/readyz?verbose' | sed -n 's/^\[!\]//p'; }
+
 wait_for_members() {
   local deadline=$((SECONDS + 10))
   until [[ $(ask /health) == *'"health":"true"'* ]]; do
     all_alive "while it was starting"
     if ((SECONDS > deadline)); then
-      fail "cannot read from $endpoints; check the addresses, http or https, and the TLS flags"$'\n'"$(ask '/readyz?verbose')"
+      local cause="cannot read from $endpoints:"
+      if [[ $(ask /metrics) == *$'\netcd_server_has_leader 0'* ]]; then
+        cause="the cluster has no quorum; start or reconnect its missing members"
+      fi
+      fail "$cause"$'\n'"$(ask '/readyz?verbose')"
     fi
     sleep 0.1
   done
+}
+
+warn_of_problems() {
+  local deadline=$((SECONDS + 3)) problem
+  # One member makes the proxy healthy, so it may still be connecting to the others.
+  while [[ $(problems) == *' yet'* ]] && ((SECONDS < deadline)); do sleep 0.1; done
+  problems | while IFS= read -r problem; do say "quickstart: warning: $problem"; done
 }
 
 # first_key RANGE: prints the response that has it. RANGE is the JSON fields key and range_end.
@@ -105,6 +119,7 @@ serve_existing_cluster() {
     print_demos
   fi
   printf '\nWeb page: http://%s/ui\n\n' "$address"
+  warn_of_problems
   if [[ -n $once ]]; then
     check_demos
     return

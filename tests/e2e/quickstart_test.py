@@ -6,6 +6,7 @@ With --once, the script runs the commands that it prints and checks their answer
 
 import json
 import re
+import subprocess
 
 from tests.e2e import support
 from tests.lib import certificates, cluster
@@ -81,10 +82,35 @@ class ExistingCluster(support.Case):
         self.assertEqual(demos, [])
         self.assertIn("older than 3.5.13", printed)
 
+    def test_a_dead_endpoint_and_a_lost_quorum(self):
+        members, closed = self.enterContext(EtcdCluster(3, self.scratch(), kind=OURS)), f"127.0.0.1:{cluster.free_port()}"
+        endpoints = ",".join(members.endpoints)
+        self.assertEqual(quickstart("--endpoints", endpoints)[::2], (0, ""))
+        self.assertEqual(quickstart("--endpoints", f"{endpoints},{closed}")[::2],
+                         (0, f"quickstart: warning: member {closed}: dial {closed}: connection refused\n"))
+        for member in members[:2]:
+            member.kill()
+        done = quickstart("--endpoints", endpoints)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"\Aquickstart: the cluster has no quorum")
+
+    def test_a_certificate_with_a_common_name_and_the_printed_remedy(self):
+        directory, tls = self.scratch(), certificates.make(self.scratch())
+        named = certificates.make(self.scratch(), authority=tls, subject="/CN=app")
+        flags = ["--endpoints", self.enterContext(EtcdCluster(1, self.scratch(), tls=tls, kind=OURS))[0].client_url, "--cacert", tls.ca]
+        done = quickstart(*flags, "--cert", named.cert, "--key", named.key)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"\Aquickstart: proxy exited.*Common Name \(app\)")
+        self.assertNotIn("starting gatehouse-proxy", done.stderr)
+        (directory / "ca.crt").symlink_to(tls.ca)
+        (directory / "ca.key").symlink_to(tls.ca.with_name("ca-key.pem"))
+        subprocess.run(["bash", "-c", re.search(r"openssl .*\\\n.*", done.stderr)[0]], cwd=directory, check=True, capture_output=True)
+        self.passed_demos(*flags, "--cert", directory / "proxy.crt", "--key", directory / "proxy.key")
+
     def test_mistakes_name_their_cause(self):
         closed = f"127.0.0.1:{cluster.free_port()}"
         self.assert_fails(f"cannot read from {closed}", "--endpoints", closed)
-        self.assert_fails("missing port", "--endpoints", "127.0.0.1")
+        self.assert_fails('starting: --endpoints: address "127.0.0.1": missing port', "--endpoints", "127.0.0.1")
         self.assert_fails("--endpoints needs a value", "--endpoints")
         self.assert_fails("unknown argument --endpoint\n", "--endpoint", closed)
         self.assert_fails("--cacert: cannot read", "--endpoints", closed, "--cacert", self.scratch() / "none")
