@@ -6,6 +6,7 @@
 
 #include "common/env/service.h"
 #include "etcd/errors.h"
+#include "proxy/dns/access_problem.h"
 
 namespace gatehouse::proxy {
 namespace {
@@ -84,8 +85,11 @@ void Lifecycle::await_dns() {
   });
   if (!resolves && parts_.loop.now_ms() < ready_by_ms_) return ready_timer_.arm(kAwaitDnsPollMs);
   if (!resolves) {
+    const std::string problem = dns::access_problem(parts_.routes.front()->mirrors);
     LOG_WARN(parts_.process.logger,
-             "reporting readiness although DNS queries fail: the records have not been loaded");
+             problem.empty()
+                 ? "reporting readiness although DNS queries fail: the records have not been loaded"
+                 : "reporting readiness although DNS queries fail: " + problem);
   }
   notify("READY=1");
 }

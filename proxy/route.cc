@@ -12,6 +12,7 @@
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
+#include "proxy/dns/access_problem.h"
 #include "proxy/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/services/write.h"
@@ -148,7 +149,8 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                    [this](const std::string& address) -> net::NameDialer& {
                      return dialer_for(address, http_tls_);
                    }),
-      admin_{upstream_, http_dialer_, shared.process.shutting_down} {
+      admin_{upstream_, http_dialer_, shared.process.shutting_down,
+             [&shared] { return dns::access_problem(shared.mirrors); }} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);

@@ -26,6 +26,8 @@ ProxyProblems parse_proxy_problems(std::string_view body) {
       problems.members.push_back(std::move(line));
     } else if (line.starts_with("the members refuse")) {
       problems.user = std::move(line);
+    } else if (line.starts_with("DNS ")) {
+      problems.dns = std::move(line);
     }
   }
   return problems;

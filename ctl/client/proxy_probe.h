@@ -18,10 +18,11 @@ namespace gatehouse::ctl {
 
 inline constexpr char kVerboseReadinessPath[] = "/readyz?verbose";
 
-// What a proxy reports at that path. Both are empty for a member's response.
+// What a proxy reports at that path. All are empty for a member's response.
 struct ProxyProblems {
   std::vector<std::string> members;  // "member ENDPOINT: cause"
   std::string user;                  // why the members refuse the proxy's --user
+  std::string dns;                   // why its DNS queries fail
 
   // All of `members` in one line.
   std::string member_list() const;

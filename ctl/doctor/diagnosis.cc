@@ -125,6 +125,17 @@ class Diagnosis {
     return survey_.has_stopped_member() ? kSeeCondition : lost_quorum_remedy(members_);
   }
 
+  // For members that run, but do not answer this host. A TLS error shows that it reaches them.
+  std::string access_remedy(const char* otherwise) const {
+    const auto failed_in_tls = [](const SurveyedMember& member) {
+      return member.error.find("tls: ") != std::string::npos ||
+             member.error.find(" speaks TLS") != std::string::npos;
+    };
+    if (std::ranges::none_of(members_, failed_in_tls)) return otherwise;
+    return "TLS with the members fails. Give doctor their --cacert, --cert and --key, and write "
+           "http:// before the address of a proxy that has no TLS";
+  }
+
   // Adding it again with the listed URL would not help if that URL is the mistake.
   std::string unstarted_member_remedy(const SurveyedMember& member) const {
     const std::string start = "start it with the settings that `member add` printed. If " +
@@ -202,6 +213,11 @@ class Diagnosis {
         problem("proxy", proxy.endpoint + ": " + proxy.problems.user,
                 "correct the proxy's --user and its password, or create that user");
       }
+      if (!proxy.problems.dns.empty()) {
+        problem("proxy", proxy.endpoint + ": " + proxy.problems.dns,
+                "correct the proxy's flags or its user's role. With --dns-public, anyone who "
+                "reaches --dns-addr can query the records");
+      }
     }
   }
 
@@ -228,7 +244,7 @@ class Diagnosis {
         std::to_string(healthy) + " of " + std::to_string(voters) + " voters healthy";
     if (healthy < needed && survey_.quorum_confirmed) {
       return note("quorum", "the cluster has a quorum, but too few members answer this host",
-                  "run doctor from a host that reaches the members' client URLs");
+                  access_remedy("run doctor from a host that reaches the members' client URLs"));
     }
     if (healthy + unknown < needed) {
       return problem("quorum", text + ", " + std::to_string(needed) + " needed", quorum_remedy());
@@ -304,8 +320,10 @@ class Diagnosis {
       }
     }
     if (!indirect.empty()) {
-      note("members", indirect + ": running, but only quorum and quota can be checked from here",
-           "run doctor from a host that reaches the client URLs, with a member in --endpoints");
+      note(
+          "members", indirect + ": running, but only quorum and quota can be checked from here",
+          access_remedy(
+              "run doctor from a host that reaches the client URLs, with a member in --endpoints"));
     }
     if (versions.size() > 1) {
       note("members", "versions range from " + *versions.begin() + " to " + *versions.rbegin(),

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <functional>
+#include <future>
 #include <iterator>
 #include <map>
 #include <set>
@@ -25,6 +26,7 @@ namespace gatehouse::ctl {
 namespace {
 
 constexpr std::chrono::seconds kCatchUpTime{1};
+constexpr std::chrono::milliseconds kHandshakeTime{250};
 
 struct EndpointProbe {
   std::string endpoint;
@@ -98,16 +100,27 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
   EndpointProbe probe;
   probe.endpoint = endpoint;
   // Metrics need no login, and so they are available without a quorum.
-  auto metrics = std::async(std::launch::async, [&probe, &endpoint, tls = options.tls] {
-    Result<httpio::Response> page = http_get(endpoint, tls, "/proxy/metrics");
-    probe.proxy = page.ok() && page->status == 200;
-    if (page.ok() && !probe.proxy) page = http_get(endpoint, tls, "/metrics");
-    if (page.ok() && page->status == 200) probe.metrics = MetricsPage(page->body);
-    if (!probe.proxy) return;
-    const Result<httpio::Response> ready = http_get(endpoint, tls, kVerboseReadinessPath);
-    if (!ready.ok()) return;
-    probe.readiness = {endpoint, ready->status == 200, parse_proxy_problems(ready->body)};
-  });
+  std::promise<Status> first_answer;
+  const std::shared_future<Status> reached = first_answer.get_future();
+  auto metrics =
+      std::async(std::launch::async, [&probe, &endpoint, &first_answer, tls = options.tls] {
+        Result<httpio::Response> page = http_get(endpoint, tls, "/proxy/metrics");
+        first_answer.set_value(page.status());
+        probe.proxy = page.ok() && page->status == 200;
+        if (page.ok() && !probe.proxy) page = http_get(endpoint, tls, "/metrics");
+        if (page.ok() && page->status == 200) probe.metrics = MetricsPage(page->body);
+        if (!probe.proxy) return;
+        const Result<httpio::Response> ready = http_get(endpoint, tls, kVerboseReadinessPath);
+        if (!ready.ok()) return;
+        probe.readiness = {endpoint, ready->status == 200, parse_proxy_problems(ready->body)};
+      });
+  // A call would repeat a handshake with a rejected certificate until its deadline.
+  if (reached.wait_for(kHandshakeTime) == std::future_status::ready &&
+      reached.get().message().find("certificate") != std::string::npos) {
+    metrics.get();
+    probe.error = reached.get();
+    return probe;
+  }
   options.endpoints = {endpoint};
   options.dial_timeout = std::max(options.dial_timeout, options.command_timeout);  // for the login
   Result<std::unique_ptr<Client>> client = Client::connect(std::move(options));

@@ -111,6 +111,8 @@ function* upstreamFaults(metrics, warnings) {
   else if (excluded) yield banner("bad", "This proxy has no healthy member", causes);
   const refusal = warnings.find((line) => line.startsWith("the members refuse"));
   if (refusal) yield banner("bad", "This proxy cannot sign in", refusal.replace(/^t/, "T"));
+  const dns = warnings.find((line) => line.startsWith("DNS "));
+  if (dns) yield banner("bad", "This proxy cannot serve DNS", dns);
 }
 
 export function* proxyFaults(metrics, readiness = [], ignoredSettings = []) {

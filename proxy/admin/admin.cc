@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <utility>
+#include <vector>
 
 #include "common/codec/json_writer.h"
 #include "common/httpio/one_request.h"
@@ -74,12 +75,16 @@ web::Answer checks_answer(std::string_view check, const std::string& reason, boo
 
 // These do not fail the check by themselves, because reads may still work. After an alarm, every
 // other proxy has the same cluster, and clients do not depend on the proxy's --user.
-std::string warning_lines(const upstream::Upstream& upstream) {
-  const upstream::Alarms alarms = upstream.alarms();
+std::string warning_lines(const Context& context) {
+  const upstream::Alarms alarms = context.upstream.alarms();
   std::string lines;
   if (alarms.no_space) lines += "[!]alarm activated: NOSPACE\n";
   if (alarms.corrupt) lines += "[!]alarm activated: CORRUPT\n";
-  for (std::string& problem : upstream.problems()) {
+  std::vector<std::string> problems = context.upstream.problems();
+  if (const std::string dns = context.dns_problem(); !dns.empty()) {
+    problems.push_back("DNS queries fail: " + dns);
+  }
+  for (std::string& problem : problems) {
     // Part of the text comes from a member, and must not start a line of its own.
     std::ranges::replace_if(
         problem, [](unsigned char c) { return c < ' '; }, ' ');
@@ -150,7 +155,7 @@ std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
   return std::make_unique<ReadCheck>(
       stream, context.upstream, [&context, verbose](const std::string& reason) {
         web::Answer answer = checks_answer("linearizable_read", reason, verbose);
-        if (verbose) answer.body.insert(0, warning_lines(context.upstream));
+        if (verbose) answer.body.insert(0, warning_lines(context));
         return answer;
       });
 }

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -26,6 +27,7 @@ struct Context {
   upstream::Upstream& upstream;
   net::Dialer& http_dialer;                       // for httpio::OneRequest
   const std::atomic<bool>& shutting_down;         // set by the process, on any thread
+  std::function<std::string()> dns_problem;       // why DNS queries fail, or empty
 };
 
 // The event loop runs. It ignores the members, which a restart of the proxy would not repair.
@@ -34,7 +36,7 @@ std::unique_ptr<http::StreamHandler> start_livez(http::ServerStream& stream);
 std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& stream,
                                                           const Context& context);
 // The same check, and the proxy is not shutting down. ?verbose lists the checks, after a line that
-// begins with "[!]" for each active alarm and each of Upstream::problems().
+// begins with "[!]" for each active alarm, each of Upstream::problems() and a problem of DNS.
 std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
                                                   const Context& context);
 // A member's response to a GET of the same path.

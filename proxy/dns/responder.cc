@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/prefix.h"
+#include "proxy/dns/access_problem.h"
 
 namespace gatehouse::dns {
 
@@ -109,7 +110,7 @@ const Answer& Responder::answer(const Query& query) {
   }
   LOG_WARN_LIMITED(logger_, "cannot answer DNS queries: the mirror of the DNS keys is unavailable",
                    {"prefix", source.prefix()}, {"state", mirror::state_name(source.state())},
-                   {"stale", stale});
+                   {"stale", stale}, {"reason", access_problem(source, zones_.is_public)});
   return failure(Rcode::kServFail);
 }
 

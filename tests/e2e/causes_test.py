@@ -7,7 +7,7 @@ import re
 from typing import Any
 
 from tests.e2e import support
-from tests.lib import certificates, cluster, etcd_rest
+from tests.lib import certificates, cluster, dns_message, etcd_rest
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_grpc import grpc
 
@@ -43,7 +43,8 @@ class Causes(support.Case):
         self.assertEqual({each["healthy"] for each in upstreams(proxy)}, {False})
         for words in (("get", "k"), ("put", "k", "v"), ("--user=root:pw", "member", "list")):
             self.assertRegex(tool(proxy, "--command-timeout=2s", *words).stderr, f"Error: context deadline exceeded: .*{cause}")
-        (found,) = problems(proxy, "--command-timeout=1s")
+        # The test's certificates expire in two days, which is a problem of its own.
+        (found,) = (each for each in problems(proxy, "--command-timeout=1s") if each["about"] != "certificates")
         self.assertRegex(found["text"], f"cannot use member {proxy.upstream[0]}: .*{cause}")
 
     def test_a_wrong_port_scheme_or_certificate(self) -> None:
@@ -80,6 +81,42 @@ class Causes(support.Case):
         self.assertRegex(found["text"], "--user: etcdserver: authentication failed")
         cluster.ctl(member, "--user=root:pw", "user", "add", "app:secret")
         wait_for(lambda: readiness(proxy) == (200, "[+]linearizable_read ok\nok\n"), "the proxy to sign in")
+
+    def test_dns_with_authentication(self) -> None:
+        member = self.members()[0]
+        for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("user", "add", "app:pw"), ("auth", "enable")):
+            cluster.ctl(member, *words)
+
+        def start(*flags: str) -> tuple[cluster.Proxy, int]:
+            port = cluster.free_port()
+            return self.proxy([member.endpoint], f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local", *flags), port
+
+        reader = "a --user who may read the prefix /skydns/"
+        for flags, needed in ((["--user=root:pw"], "--dns-public"), ([], f"--dns-public and {reader}"),
+                              (["--user=app:pw", "--dns-public"], reader)):
+            proxy, port = start(*flags)
+            cause = f"authentication requires {needed}"
+            expected = (200, f"[!]DNS queries fail: {cause}\n[+]linearizable_read ok\nok\n")
+            wait_for(lambda proxy=proxy, expected=expected: readiness(proxy) == expected, f"{cause} in /readyz")
+            dns_message.ask(port, dns_message.question("a.cluster.local"))
+            self.assertIn(cause, self.assert_logs(proxy, "cannot answer DNS queries"))
+            self.assertEqual([each["text"] for each in problems(proxy, "--user=root:pw")], [f"{proxy.endpoint}: DNS queries fail: {cause}"])
+
+        proxy, _ = start("--user=root:pw", "--dns-public")
+        self.assert_logs(proxy, "mirror is loaded")
+        self.assertEqual(problems(proxy, "--user=root:pw"), [])
+
+    def test_doctor_lacks_the_tls_flags_of_the_members(self) -> None:
+        tls = certificates.make(self.scratch())
+        files = [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"]
+        proxy = self.proxy([self.members(tls=tls)[0].client_url], *files)
+        wait_for(lambda: readiness(proxy)[0] == 200, "the proxy to connect")
+        advice = tool(proxy, "doctor").stdout
+        self.assertIn("--cacert, --cert and --key", advice)
+        self.assertNotIn("from a host that reaches", advice)
+        followed = tool(f"http://{proxy.endpoint}", "doctor", *files).stdout
+        self.assertIn("under 1 s on every member reached", followed)
+        self.assertNotIn("TLS with the members fails", followed)
 
     def test_members_that_are_down(self) -> None:
         members = self.members(3)

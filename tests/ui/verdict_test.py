@@ -73,6 +73,14 @@ class Verdict(UiCase):
         self.expect(page, "1 of 1 member usable by this proxy, 1 problem", "bad")
         self.assertRegex(page.text("#banners"), "--user: etcdserver: authentication failed")
 
+    def test_dns_that_authentication_blocks(self) -> None:
+        members = self.members()
+        enable_auth(port_of(members[0]), {})
+        proxy = self.proxy_for(members, "--user=root:pw", f"--dns-addr=127.0.0.1:{cluster.free_port()}", "--dns-zones=cluster.local")
+        page = self.open(proxy.port)
+        self.expect(page, "1 of 1 member usable by this proxy, 1 problem", "bad")
+        self.assertIn("authentication requires --dns-public", page.text("#banners"))
+
     def test_ignored_settings_are_shown_as_text(self) -> None:
         page = self.open(self.proxy_for(self.members()).port)
         page.page.route("**/debug/declarations", lambda route: route.fulfill(json={"items": [], "warnings": [HOSTILE]}))
