@@ -160,7 +160,8 @@ Status ServiceListing::take(const Status& read, const Ranges& responses) {
     }
     case Step::kRecords:
       step_ = Step::kStatuses;
-      return read;
+      if (read.code() != StatusCode::kPermissionDenied) return read;
+      return read.with_context("the user must be allowed to read the prefix " + keys_.records());
     case Step::kStatuses:
       if (!read.ok()) note_unlisted(read, /*hosts=*/false);
       break;

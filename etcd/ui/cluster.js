@@ -3,6 +3,7 @@
 import {call, get} from "./api.js";
 import {$, element, formatBytes, formatCount, formatId, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe, showHealth} from "./health.js";
+import {statusUnlessRefused, unlessLocked} from "./refusals.js";
 import {refreshing, reporting} from "./session.js";
 import {isProxy, poll} from "./views.js";
 
@@ -32,7 +33,7 @@ function happened(text, bad = false) {
 }
 
 async function askStatus() {
-  const status = await call("/v3/maintenance/status", {});
+  const status = await statusUnlessRefused(() => call("/v3/maintenance/status", {}));
   take(status);
   const heard = BigInt(status.raftTerm ?? 0);
   const leads = status.leader ?? "0";
@@ -66,7 +67,7 @@ function take(status) {
 
 // Whoever is asked asks the others, too.
 async function askAll() {
-  const all = await get("/ui/members");
+  const all = await unlessLocked("members", () => get("/ui/members"));
   showAutopilot(all.autopilot);
   showHistories(all.members);
   refusals.clear();
@@ -143,7 +144,7 @@ function clientLink(member) {
 }
 
 async function askMembers() {
-  const list = await call("/v3/cluster/member/list", {linearizable: false});
+  const list = await unlessLocked("member list", () => call("/v3/cluster/member/list", {linearizable: false}));
   members = list.members ?? [];
   for (const id of told.keys()) if (!members.some((each) => each.ID === id)) told.delete(id);
   showMembers();
@@ -173,10 +174,10 @@ function showAutopilot(autopilot) {
 
 export function startCluster() {
   // In every view, for the banners and so that no leader change is missed.
-  poll(null, SLOW_MS, reporting("members-note", "the members", askMembers));
   poll(null, STATUS_MS, refreshing("status-note", "the cluster", ".from-status", async () => {
     await observe("status", askStatus).finally(showMembers);
   }));
+  poll(null, SLOW_MS, reporting("members-note", "the members", askMembers));
   poll(null, MEMBERS_MS, () => observe("members", askAll).then(showMembers, showMembers));  // a banner shows the failure
   document.addEventListener("visibilitychange", showHealth);  // a hidden tab does not poll
 }

@@ -4,6 +4,7 @@ import {get, isUnavailable} from "./api.js";
 import {$, escapedText, formatCount, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe} from "./health.js";
 import {collectHosts, withoutPort} from "./hosts.js";
+import {unlessLocked, unlessRefused} from "./refusals.js";
 import {refreshing} from "./session.js";
 import {onEnter, parameter, poll, viewUrl} from "./views.js";
 
@@ -41,7 +42,7 @@ async function askAllInstances() {
 
 async function askServices() {
   try {
-    const answer = await observe("services", askAllInstances);
+    const answer = await observe("services", () => unlessRefused("services", askAllInstances));
     const rank = ({countsAs}) => ["lost", "failing", "drained", "healthy"].indexOf(countsAs);
     instances = answer.instances.map(prepareInstance).sort((a, b) => rank(a) - rank(b));
     hosts = collectHosts(answer.hosts ?? [], instances);
@@ -202,7 +203,7 @@ export function startServices() {
       $(id).rows[rowLimits[id] - ROWS_AT_ONCE].querySelector("a").focus();
     });
   }
-  poll(null, () => SERVICES_MS * Math.max(1, lostCount / LOST_PER_POLL), () => observe("lost", askLost).catch(() => null));
-  poll(null, () => 2 * servicesPauseMs(), () => $("services").hidden && observe("services", askAllInstances).catch(() => null));
+  poll(null, () => SERVICES_MS * Math.max(1, lostCount / LOST_PER_POLL), () => observe("lost", () => unlessLocked("lost", askLost)).catch(() => null));
+  poll(null, () => 2 * servicesPauseMs(), () => $("services").hidden && observe("services", () => unlessLocked("services", askAllInstances)).catch(() => null));
   poll("services", servicesPauseMs, refreshing("services-note", "the services", "#services", askServices));
 }

@@ -2,6 +2,7 @@
 
 import {call, describeError, needsSignIn, session} from "./api.js";
 import {$, formatAge, show} from "./format.js";
+import {noteAuthState, unlessLocked} from "./refusals.js";
 import {showView} from "./views.js";
 
 // A refusal outweighs the answer to an earlier request, or that of a member that lags.
@@ -29,7 +30,7 @@ function setAuthEnabled(enabled) {
 // The revision -1 is the newest, like 0, but does not make a proxy start a mirror. Returns null if the read proves nothing.
 async function probeAuth() {
   try {
-    await call("/v3/kv/range", {key: "AA==", serializable: true, count_only: true, revision: -1});
+    await unlessLocked("probe", () => call("/v3/kv/range", {key: "AA==", serializable: true, count_only: true, revision: -1}));
     return false;
   } catch (error) {
     return needsSignIn(error) ? true : null;
@@ -38,6 +39,7 @@ async function probeAuth() {
 
 // Shows or hides the offer to sign in. `metrics` is a member's MetricHistory, or undefined if that could not be read.
 export async function detectAuth(metrics) {
+  if (metrics) noteAuthState(metrics);
   if (session.token || probing) return;
   probing = true;
   const enabled = metrics?.latest.has("gatehouse_auth_enabled") ? metrics.value("gatehouse_auth_enabled") > 0 : await probeAuth();

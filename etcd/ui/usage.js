@@ -2,6 +2,7 @@
 
 import {get, session} from "./api.js";
 import {$, escapedText, formatBytes, formatCount, formatRate, fromBase64, numberCell, setRows, show, unescapedBytes, wrappedCell} from "./format.js";
+import {unlessRefused} from "./refusals.js";
 import {reporting} from "./session.js";
 import {onEnter, poll} from "./views.js";
 
@@ -15,7 +16,7 @@ async function getAsRoot(path, timeoutMs) {
 }
 
 const askTop = reporting("top-note", "the usage", async (isLatest) => {
-  const answer = await getAsRoot(`/usage/top?limit=20&window=60&sort=${$("top-sort").value}`).catch((error) => {
+  const answer = await unlessRefused("top", () => getAsRoot(`/usage/top?limit=20&window=60&sort=${$("top-sort").value}`)).catch((error) => {
     setRows($("top"), []);
     throw error;
   });

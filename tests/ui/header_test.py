@@ -1,7 +1,11 @@
 #!/usr/bin/env tests/python
 """The page's header: the release, and the offer to sign in."""
 
+import re
+
 from tests.lib import cluster
+from tests.lib.etcd_rest import b64
+from tests.lib.go_cases import needs_go
 from tests.ui import browser
 from tests.ui.ui_case import PROGRAMS, UiCase, enable_auth, main, port_of, post
 
@@ -66,6 +70,33 @@ class Header(UiCase):
                     page = self.open(proxy.port)
                     self.assertEqual(offers_sign_in(page), enabled)
                     page.close()
+
+    def check_refusals(self, members: cluster.EtcdCluster) -> None:
+        port = port_of(members.members[0])
+        enable_auth(port, {})
+        proxy = self.proxy_for(members)
+        page = self.open(proxy.port)
+
+        def failed_paths() -> list[str]:
+            self.assertTrue(offers_sign_in(page))
+            return sorted(re.findall(r"'url': 'http://[^/]*([^']*)", each)[0] for each in page.errors)
+
+        self.assertEqual(failed_paths(), ["/v3/maintenance/status"])
+        page.errors.clear()
+        page.sign_in("app", "pw")
+        page.go("services")
+        page.wait_for_part("#services-note", "must be allowed to read the prefix /skydns/")
+        self.assertEqual(failed_paths(), ["/cluster/services?state=all", "/cluster/services?state=lost"])
+        grant = {"name": "app", "perm": {"permType": "READ", "key": b64("/skydns/"), "range_end": b64("/skydns0")}}
+        self.assertTrue(post(proxy.port, "/v3/auth/role/grant", grant, user="root:pw"))
+        page.wait_for_text("#service-count", "0")
+
+    def test_refused_requests_are_not_repeated(self) -> None:
+        self.check_refusals(self.members())
+
+    @needs_go
+    def test_refused_requests_are_not_repeated_in_front_of_etcd(self) -> None:
+        self.check_refusals(self.enterContext(cluster.EtcdCluster(1, kind=cluster.ETCD_37, flags=["--bcrypt-cost=4"])))
 
     def test_a_denial_by_the_proxy_is_no_reason_to_sign_in(self) -> None:
         page = self.open(self.proxy_for(self.members()).port)
