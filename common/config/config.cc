@@ -25,6 +25,7 @@ Exit flag_failure(const Schema& schema, const FlagError& error) {
   // cobra says "Error: " before it.
   std::string text = schema.syntax == Syntax::kCobra ? "Error: " + error.message : error.message;
   if (!error.nearest.empty()) text += "\nDid you mean --" + error.nearest + "?";
+  if (!error.hint.empty()) text += "\n" + error.hint + ".";
   Exit exit = error.mention_help ? usage_error(schema, text) : failure(text);
   exit.code = error.exit_code;
   return exit;
@@ -110,6 +111,7 @@ class Loader {
     if (flags.help) return Exit{0, false, help_text(schema_)};
     for (FlagError& error : flags.errors) {
       mistakes_.push_back({std::move(error.option), std::move(error.message)});
+      if (!error.hint.empty()) flags.warnings.push_back(std::move(error.hint));
     }
     settings_.warnings_ = std::move(flags.warnings);
     GivenValues from_flags(schema_.options.size());

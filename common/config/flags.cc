@@ -49,6 +49,19 @@ std::string pflag_reason(Type type, std::string_view text, const std::string& re
          (syntax ? "invalid syntax" : reason);
 }
 
+// Go's "parse error" does not say what was expected.
+std::string expected_form(const Option& option) {
+  const std::string takes = "--" + option.name + " takes ";
+  if (option.type == Type::kBool) return takes + "true or false";
+  if (option.type == Type::kDuration) {
+    return takes + "a number with a unit (ms, s, m" + (option.days ? ", h or d" : " or h") +
+           "), such as 5s";
+  }
+  if (option.type == Type::kBytes) return takes + "a size, such as 1048576, 64MiB or 2GB";
+  return takes + "a whole number" + (option.type == Type::kInt64 ? "" : " from 0") +
+         ", without a unit";
+}
+
 class Parser {
  public:
   Parser(const Schema& schema, std::span<const std::string_view> arguments)
@@ -164,10 +177,12 @@ class Parser {
       const bool plain =
           option.type == Type::kDuration && parsed.status().message().starts_with("time: ");
       const std::string reason = plain ? "parse error" : parsed.status().message();
-      return fail(option.type == Type::kBool
-                      ? "invalid boolean value " + quote(*value) + " for -" + name + ": " + reason
-                      : "invalid value " + quote(*value) + " for flag -" + name + ": " + reason,
-                  name);
+      fail(option.type == Type::kBool
+               ? "invalid boolean value " + quote(*value) + " for -" + name + ": " + reason
+               : "invalid value " + quote(*value) + " for flag -" + name + ": " + reason,
+           name);
+      if (reason == "parse error") flags_.errors.back().hint = expected_form(option);
+      return;
     }
     std::optional<Value>& slot = flags_.values[index];
     if (option.type == Type::kList && slot.has_value() && *slot != *parsed) {
@@ -193,9 +208,11 @@ class Parser {
     if (!value.has_value()) return fail("flag needs an argument: " + std::string(text));
     Result<Value> parsed = parse_value(option, *value);
     if (!parsed.ok()) {
-      return fail("invalid argument " + quote(*value) + " for \"--" + option.name +
-                      "\" flag: " + pflag_reason(option.type, *value, parsed.status().message()),
-                  option.name);
+      const std::string reason = pflag_reason(option.type, *value, parsed.status().message());
+      fail("invalid argument " + quote(*value) + " for \"--" + option.name + "\" flag: " + reason,
+           option.name);
+      if (reason == "parse error") flags_.errors.back().hint = expected_form(option);
+      return;
     }
     std::optional<Value>& slot = flags_.values[index];
     if (slot.has_value() && option.type == Type::kList) {

@@ -18,6 +18,7 @@ struct FlagError {
   bool mention_help;
   std::string option;   // whose value does not parse
   std::string nearest;  // the flag that an unknown one was probably meant to be, or ""
+  std::string hint;     // what the option takes, where the message does not say it
 };
 
 struct Flags {

@@ -6,6 +6,8 @@
 namespace gatehouse::net {
 namespace {
 
+constexpr char kMissingPort[] = "missing port; use host:port";
+
 Status bad(std::string_view text, const char* what) {
   return invalid_argument("address \"" + std::string(text) + "\": " + what);
 }
@@ -25,12 +27,12 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
     host = rest.substr(1, end - 1);
     port = rest.substr(end + 1);
     if (host.find(':') == std::string_view::npos) return bad(whole, "no IPv6 address in brackets");
-    if (port.empty()) return bad(whole, "missing port");
+    if (port.empty()) return bad(whole, kMissingPort);
     if (port.front() != ':') return bad(whole, "unexpected text between ']' and the port");
     port.remove_prefix(1);
   } else {
     const size_t colon = rest.rfind(':');
-    if (colon == std::string_view::npos) return bad(whole, "missing port");
+    if (colon == std::string_view::npos) return bad(whole, kMissingPort);
     host = rest.substr(0, colon);
     port = rest.substr(colon + 1);
     if (host.find(':') != std::string_view::npos) {
@@ -42,7 +44,7 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
                       c == '.' || c == '-' || c == '_' || c == ':' || c == '%';
     if (!fits) return bad(whole, "invalid character in the host name");
   }
-  if (port.empty()) return bad(whole, "missing port");
+  if (port.empty()) return bad(whole, kMissingPort);
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
   if (error != std::errc() || end != port.data() + port.size()) {
     return bad(whole, "the port must be a number from 0 to 65535");

@@ -118,6 +118,18 @@ void warn_of_likely_mistakes(const Invocation& in) {
   if (has_pattern) warn_user("a prefix is not a pattern, so its * matches only a * in a key");
 }
 
+// Anonymous clients get either error, depending on the connection's certificate. Both stay etcd's.
+void warn_of_missing_user(const Invocation& in, const Exit& exit) {
+  const auto is_empty = [&in](std::string_view flag) {
+    return in.flags.find(flag) != nullptr && in.flags.printed(flag).empty();
+  };
+  const bool denied = exit.message.ends_with("etcdserver: permission denied") ||
+                      exit.message.ends_with("etcdserver: user name is empty");
+  if (denied && is_empty("user") && is_empty("auth-jwt-token")) {
+    warn_user("no --user was given, and the cluster has authentication enabled");
+  }
+}
+
 }  // namespace
 
 std::vector<const Flag*> flags_of(const CommandPath& path) {
@@ -192,6 +204,7 @@ int run_program(const Command& root, const std::string& program,
   if (!exit.ok()) return report(exit, found.path, program);
   warn_of_likely_mistakes(invocation);
   exit = command.run(invocation);
+  warn_of_missing_user(invocation, exit);
   return report(exit, found.path, program);
 }
 

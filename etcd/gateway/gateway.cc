@@ -50,8 +50,12 @@ const transcode::Route& key_route() {
 
 Result<const transcode::Route*> route_of(const http::RequestHead& head) {
   const std::string_view path = web::path_of(head);
-  if (path.substr(std::min(path.find('/', 1), path.size())) == kKeyResourcePath)
-    return &key_route();
+  const std::string_view below_version = path.substr(std::min(path.find('/', 1), path.size()));
+  if (below_version == kKeyResourcePath) return &key_route();
+  if (below_version.starts_with(kKeyResourcePath) &&
+      below_version[kKeyResourcePath.size()] == '/') {
+    return not_found("Not Found; the key is a parameter, as in /v3/key?key=/motd");
+  }
   return transcode::RouteTable::instance().find(head.method, head.path);
 }
 

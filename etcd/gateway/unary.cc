@@ -200,8 +200,16 @@ class Unary final : public http::StreamHandler, private rpc::ClientHandler {
   }
 
   void fail(const Status& status) {
-    web::send(context_.stream, error_answer(status, transcode::error_body(status)), context_.cors);
-    count(transcode::http_status(status.code()));
+    web::Answer answer = error_answer(status, transcode::error_body(status));
+    // Text such as /app/a is valid base64 for another key. The body has to remain etcd's.
+    if (status.code() == StatusCode::kPermissionDenied &&
+        context_.form == transcode::BytesAs::kBase64 &&
+        context_.info.route.path.starts_with("/kv/")) {
+      answer.headers.add("x-gatehouse-hint",
+                         "keys in the body are base64; for plain text, add ?encoding=text");
+    }
+    web::send(context_.stream, answer, context_.cors);
+    count(answer.status);
   }
 
   void free_body() {

@@ -284,16 +284,21 @@ class ApiRequest final : public http::StreamHandler {
                        ? service_key(context_.options.prefix, context_.options.domain, "")
                        : key());
     if (change_.whole_host()) range->set_range_end(prefix_end(range->key()));
-    caller_.call(
-        client::kTxn.path, rpc::serialize_message(request),
-        [this](const rpc::CallResult& result, std::string_view) {
-          if (result.status.ok()) change_.heartbeat.authorized_ms = context_.executor.now_ms();
-          if (accepts(result.status)) return apply();
-          grace_.cancel();
-          refuse(result.status.with_context(context_.trust == Trust::kAlways
-                                                ? "the proxy's --user may not write " + key()
-                                                : "the members have not allowed the change"));
-        });
+    const std::string needed = (change_.whole_host() ? "the prefix " : "the key ") + range->key();
+    caller_.call(client::kTxn.path, rpc::serialize_message(request),
+                 [this, needed](const rpc::CallResult& result, std::string_view) {
+                   if (result.status.ok())
+                     change_.heartbeat.authorized_ms = context_.executor.now_ms();
+                   if (accepts(result.status)) return apply();
+                   grace_.cancel();
+                   std::string why = "the members have not allowed the change";
+                   if (context_.trust == Trust::kAlways) {
+                     why = "the proxy's --user may not write " + key();
+                   } else if (result.status.code() == StatusCode::kPermissionDenied) {
+                     why += ": the user must be allowed to write " + needed;
+                   }
+                   refuse(result.status.with_context(why));
+                 });
   }
 
   // authorize() costs a Raft entry and needs a quorum. For a sender that has passed it, a read

@@ -152,7 +152,7 @@ class InPlace(Case):
                 (member, "name: x\ninitial-cluster: x=http://localhost:2380\n", "nmae: x\nsnapshot-count: many\n",
                  "F:2: snapshot-count: invalid value \"many\": parse error\nF:1: nmae: unknown key\n"),
                 (support.PROXY, "endpoints: [a:1]\n", "endpoints: a\ntheads: 1\n",
-                 "F:2: theads: unknown key\nF:1: --endpoints: address \"a\": missing port\n")):
+                 "F:2: theads: unknown key\nF:1: --endpoints: address \"a\": missing port; use host:port\n")):
             for encoding in ("utf-8", "utf-8-sig", "utf-16"):
                 for end in ("\n", "\r\n", "\r"):
                     self.assertEqual(self.check(program, right.replace("\n", end).encode(encoding))[:2],

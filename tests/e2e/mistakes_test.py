@@ -6,8 +6,9 @@ import re
 import shlex
 
 from tests.e2e import support
-from tests.lib import certificates, cluster
+from tests.lib import certificates, cluster, etcd_rest
 from tests.lib.cluster import GATEHOUSECTL, OURS, EtcdCluster, command, wait_for
+from tests.lib.go_cases import needs_go
 
 
 def member_program():
@@ -139,6 +140,19 @@ class Flags(support.Case):
                 lines = done.stderr.splitlines()
                 self.assertEqual((done.returncode, len(lines), lines[1]), (code, 3, f"Did you mean --{nearest}?"))
 
+    def test_a_value_that_does_not_parse_gets_the_expected_form(self):
+        for words, code, form in (([support.PROXY, "--health-check-interval", "5"], 2, "interval takes a number with a unit"),
+                                  ([support.PROXY, "--health-check-interval=5", "--check-config"], 1, "takes a number with a unit"),
+                                  ([support.PROXY, "--mirror-max-bytes=1G"], 2, "takes a size, such as"),
+                                  ([support.PROXY, "grpc-proxy", "start", "--mirror-max-bytes=1G"], 1, "takes a size, such as"),
+                                  ([support.PROXY, "--dns-public=yes"], 2, "takes true or false"),
+                                  ([member_program(), "--heartbeat-interval=100ms"], 2, "without a unit"),
+                                  ([support.PROXY, "--listen-addr", "9000"], 1, "missing port; use host:port")):
+            with self.subTest(words):
+                done = command(*words)
+                self.assertEqual(done.returncode, code)
+                self.assertIn(form, done.stderr)
+
     def test_help_begins_with_examples_that_parse_and_the_main_flags(self):
         directory = self.scratch()
         tls = certificates.make(directory)
@@ -219,6 +233,60 @@ class Commands(support.Case):
         done = tool(members[0], "endpoint", "health", "--cluster")
         self.assertEqual(done.returncode, 0, done)
         self.assertIn("has not started, and is left out", done.stderr)
+
+    def test_an_http_check_of_a_tls_port_suggests_https(self):
+        members, tls = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS)), certificates.make(self.scratch())
+        port = cluster.free_port()
+        self.daemon("openssl", "s_server", "-www", "-accept", f"127.0.0.1:{port}", "-cert", tls.cert, "-key", tls.key, name="web")
+        proxy = self.proxy(members.endpoints, f"--data-dir={self.scratch()}")
+        command(GATEHOUSECTL, "service", "add", "a", f"--proxy={proxy.endpoint}", f"--port={port}", "--check=http", "--interval=200ms")
+        self.assert_logs(proxy, "if the port uses TLS, use an https check")
+
+
+class Permissions(support.Case):
+    kind, anonymous_error = OURS, "Error: etcdserver: user name is empty\n"
+
+    def setUp(self):
+        super().setUp()
+        tls = certificates.make(self.scratch())
+        member = self.enterContext(EtcdCluster(1, self.scratch(), ["--bcrypt-cost=4"], tls=tls, kind=self.kind))[0]
+        self.front = self.proxy([member.client_url], f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}",
+                                f"--data-dir={self.scratch()}")
+        for line in ("user add root:pw", "user grant-role root root", "user add app:pw", "role add app",
+                     "role grant-permission app read --prefix /app/", "user grant-role app app", "auth enable"):
+            cluster.ctl(self.front, *line.split(), program=GATEHOUSECTL)
+
+    def test_a_denied_command_names_what_is_missing(self):
+        denied = "Error: etcdserver: permission denied\n"
+        self.assertEqual(tool(self.front, "get", "/b", "--user=app:pw")[::2], (1, denied))
+        warning = "Warning: no --user was given, and the cluster has authentication enabled\n"
+        self.assertEqual(tool(self.front, "get", "/app/a")[::2], (1, warning + self.anonymous_error))
+
+        add = [GATEHOUSECTL, "service", "add", "web", f"--proxy={self.front.endpoint}", "--port=1", "--user=app:pw"]
+        key = re.search(r"must be allowed to write the key (/skydns/\S+): etcdserver: permission denied", command(*add).stderr)[1]
+        self.assertEqual(tool(self.front, "--user=root:pw", "role", "grant-permission", "app", "write", key).returncode, 0)
+        self.assertEqual(command(*add).returncode, 0)
+
+    def test_a_key_in_the_wrong_place_or_encoding_gets_a_hint(self):
+        def request(method, path, body=None):
+            return etcd_rest.request(self.front.port, method, path, body, {"authorization": f"Basic {etcd_rest.b64('app:pw')}"})
+
+        response = request("GET", "/v3/key/app/a")
+        self.assertEqual(response.status, 404)
+        self.assertIn("/v3/key?key=", json.loads(response.data)["message"])
+        self.assertEqual(json.loads(request("GET", "/v3/keys").data)["message"], "Not Found")
+
+        response = request("POST", "/v3/kv/range", {"key": "/app/a"})
+        self.assertEqual((response.status, json.loads(response.data)["message"]), (403, "etcdserver: permission denied"))
+        self.assertRegex(response.getheader("x-gatehouse-hint"), r"base64.*\?encoding=text")
+        for key, status in (("/app/a", 200), ("/b", 403)):
+            response = request("POST", "/v3/kv/range?encoding=text", {"key": key})
+            self.assertEqual((response.status, response.getheader("x-gatehouse-hint")), (status, None))
+
+
+@needs_go
+class PermissionsOfEtcd(Permissions):
+    kind, anonymous_error = cluster.ETCD_37, "Error: etcdserver: permission denied\n"
 
 
 if __name__ == "__main__":

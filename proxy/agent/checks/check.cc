@@ -75,16 +75,28 @@ httpio::OneRequest::Content check_request(const CheckOptions& options, const std
   return request;
 }
 
+// A TLS server hangs up on a plain request, or answers it with an alert.
+Status with_tls_advice(const Status& failure) {
+  for (const std::string_view sign :
+       {"connection closed by the server", "reset by peer", "not HTTP/1.1"}) {
+    if (failure.message().find(sign) == std::string::npos) continue;
+    return Status(failure.code(),
+                  failure.message() + " (if the port uses TLS, use an https check)");
+  }
+  return failure;
+}
+
 class HttpCheck final : public Check {
  public:
   HttpCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
             const std::string& address, CheckDone done)
       : dialer_(dialer),
         request_(executor, dialer_, address, check_request(options, address), options.timeout_ms,
-                 [address, expected = options.statuses,
+                 [address, expected = options.statuses, tls = options.tls.has_value(),
                   done = std::move(done)](const Result<httpio::Response>& response) mutable {
                    CheckDone last = std::move(done);
-                   last(verdict(address, expected, response));
+                   last(response.ok() || tls ? verdict(address, expected, response)
+                                             : with_tls_advice(response.status()));
                  }) {}
 
  private:

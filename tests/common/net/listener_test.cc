@@ -177,7 +177,7 @@ TEST(TcpDialer, ErrorsNameTheAddress) {
            Case{"127.0.0.1:1", "dial 127.0.0.1:1: connection refused"},
            Case{"http://[::1]:1", "dial [::1]:1: "},
            Case{"unix:/nowhere/at/all", "dial unix:/nowhere/at/all: no such file or directory"},
-           Case{"nonsense", "dial nonsense: address \"nonsense\": missing port"},
+           Case{"nonsense", "dial nonsense: address \"nonsense\": missing port; use host:port"},
            Case{"nobody.invalid:1", "dial nobody.invalid:1: lookup nobody.invalid: "},
            Case{"https://127.0.0.1:1", "dial 127.0.0.1:1: the address requires TLS"},
        }) {

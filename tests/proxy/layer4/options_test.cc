@@ -85,7 +85,7 @@ TEST(GatewayOptions, ACheckListsAllMistakes) {
       ending({"--endpoints=a", "start", "--listen-addr=unix:/x", "--check-config"});
   EXPECT_EQ(exit.code, 1);
   EXPECT_THAT(exit.text, HasSubstr("--listen-addr unix:/x is not host:port\n"));
-  EXPECT_THAT(exit.text, HasSubstr("missing port\n"));
+  EXPECT_THAT(exit.text, HasSubstr("missing port; use host:port\n"));
   EXPECT_EQ(ending({"start", "--check-config"}).code, 0);
 }
 

@@ -326,7 +326,7 @@ TEST(Options, ListenOnSeveralAddressesAndUnixSockets) {
   EXPECT_EQ(failure({"--listen-addr=unix:/a,unix:/a"}), "--listen-addr names unix:/a twice");
   EXPECT_EQ(failure({"--listen-addr="}), "--listen-addr must not be empty");
   EXPECT_EQ(failure({"--listen-addr=localhost"}),
-            "--listen-addr: address \"localhost\": missing port");
+            "--listen-addr: address \"localhost\": missing port; use host:port");
   EXPECT_EQ(failure({"--listen-addr=a:1,,b:2"}), "--listen-addr: address \"\": is empty");
 }
 
@@ -452,7 +452,7 @@ TEST(Options, ACheckListsAllMistakes) {
            std::string("invalid value \"x\" for flag -threads: parse error"),
            std::string("flag provided but not defined: -xyz"),
            at + "1: endpionts: unknown key",
-           at + "2: --endpoints: address \"b\": missing port",
+           at + "2: --endpoints: address \"b\": missing port; use host:port",
            at + "3: --listen-addr https://:1 needs --cert-file and --key-file, or --auto-tls",
            at + "4: tls: cert_file /nowhere/c: No such file or directory",
            at + "7: routes[0].balancer: invalid value \"dice\": must be one of round_robin, "

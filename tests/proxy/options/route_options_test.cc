@@ -118,7 +118,8 @@ TEST(RouteOptions, WrongRoutesAreToldByTheirPlace) {
   const std::string a =
       "routes:\n- {name: a, hosts: [a], endpoints: [a:1]}\n- name: b\n  hosts: b\n";
   EXPECT_EQ(wrong(a + "  endpoints: [b:1, b:1]\n"), ":5: routes[1].endpoints names b:1 twice");
-  EXPECT_EQ(wrong(a + "  endpoints: b\n"), ":5: routes[1].endpoints: address \"b\": missing port");
+  EXPECT_EQ(wrong(a + "  endpoints: b\n"),
+            ":5: routes[1].endpoints: address \"b\": missing port; use host:port");
   EXPECT_EQ(wrong(a + "  endpoints: [\"b:0\"]\n"),
             ":5: routes[1].endpoints: \"b:0\" needs a host and a port");
   EXPECT_EQ(wrong(a + "  endpoints: []\n"), ":5: routes[1].endpoints must not be empty");
@@ -131,7 +132,7 @@ TEST(RouteOptions, WrongRoutesAreToldByTheirPlace) {
   EXPECT_EQ(wrong(b + "  mirror: [a, \"*\"]\n"),
             ":6: routes[1].mirror: * mirrors all keys and cannot be combined with prefixes");
   EXPECT_EQ(wrong(b + "  advertise-client-url: x\n"),
-            ":6: routes[1].advertise-client-url: address \"x\": missing port");
+            ":6: routes[1].advertise-client-url: address \"x\": missing port; use host:port");
   EXPECT_EQ(
       wrong(b + "  listen-addr: \"https://b:1\"\n"),
       ":6: routes[1].listen-addr https://b:1 needs --cert-file and --key-file, or --auto-tls");
