@@ -177,7 +177,7 @@ class Messages(unittest.TestCase):
     def test_every_quoted_message_exists(self) -> None:
         texts = "\n".join(text for source in SOURCES for text in source.literals)
         system_errors = {os.strerror(number).lower() for number in errno.errorcode}
-        for page in ("reference/messages.md", "troubleshoot.md"):
+        for page in ("reference/messages.md", "recovery.md"):
             quotes = quotes_of(page)
             self.assertTrue(quotes, page)
             self.assertEqual([quote for quote in quotes if quote not in texts and quote.lower() not in system_errors], [], page)

@@ -21,7 +21,8 @@ FORWARDING_TITLE = "# This page has moved\n"
 def main() -> int:
     pages = {page.relative_to(ROOT): page.read_text(encoding="utf-8") for page in markdown_files()}
     problems = [f"{page}: {problem}" for page, text in pages.items()
-                for problem in [*broken_links(page, text, pages), *missing_programs(text)]]
+                for problem in [*broken_links(page, text, pages), *links_to_forwarding_pages(page, text, pages),
+                                *missing_programs(text)]]
     problems += [f"{page}: {file} is not there" for page, text in pages.items() for file in missing_files(text)]
     known = options()
     problems += [f"{page}: no program has the option --{option}" for page, text in pages.items() if page.parts[0] == "docs"
@@ -91,6 +92,13 @@ def dead_links_when_installed() -> list[str]:
         subprocess.run(["cmake", f"-DDESTINATION={root}", "-P", ROOT / "packaging/CopyManual.cmake"], check=True)
         pages = {page.relative_to(root): page.read_text(encoding="utf-8") for page in root.rglob("*.md")}
         return [f"installed {page}: {problem}" for page, text in pages.items() for problem in broken_links(page, text, pages, root)]
+
+
+def links_to_forwarding_pages(page: pathlib.Path, text: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
+    """Those pages exist only for the links that released programs carry."""
+    for link in re.findall(r"\]\(([^):#\s]+\.md)", text):
+        if pages.get(pathlib.Path(os.path.normpath(page.parent / link)), "").startswith(FORWARDING_TITLE):
+            yield f"{link} has moved"
 
 
 def missing_files(text: str) -> Iterator[str]:

@@ -1,4 +1,5 @@
-// Turns a survey into findings, each with its remedy. docs/doctor.md lists the thresholds. Pure.
+// Turns a survey into findings, each with its remedy. docs/reference/monitoring.md lists the
+// thresholds. Pure.
 #pragma once
 
 #include <vector>

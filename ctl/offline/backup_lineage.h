@@ -1,4 +1,4 @@
-// Decides whether a point of a backup is a past state of a running cluster (docs/rollback.md).
+// Decides whether a point of a backup is a past state of a running cluster (docs/backup.md).
 #pragma once
 
 #include <cstdint>

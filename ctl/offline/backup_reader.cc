@@ -76,7 +76,7 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
   if (std::error_code ignored; std::filesystem::is_regular_file(location, ignored)) {
     return invalid_argument(go_quote(location) +
                             " is a file, not a continuous backup. To recover keys from a snapshot, "
-                            "use export --from and import, as in docs/rollback.md#from-a-snapshot");
+                            "use export --from and import, as in docs/backup.md#from-a-snapshot");
   }
   for (const std::string& warning : backup::target_warnings({location, endpoint})) warn(warning);
   auto target = backup::open_target({location, endpoint}, choose_patience(in));

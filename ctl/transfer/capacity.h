@@ -11,7 +11,7 @@ namespace gatehouse::ctl {
 
 inline constexpr char kNoSpaceAdvice[] =
     "Raise the quota or free space. A compaction discards the old values, so before one, save them "
-    "with export --to-revision, as in docs/rollback.md#if-it-does-not-fit";
+    "with export --to-revision, as in docs/reference/backup.md#if-it-does-not-fit";
 
 class CapacityCheck {
  public:

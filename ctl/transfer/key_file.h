@@ -1,4 +1,4 @@
-// The files of `export` and `import`, as docs/export.md specifies them.
+// The files of `export` and `import`, as docs/reference/backup.md specifies them.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-# See docs/helm.md. Sizes are whole numbers of Mi or Gi.
+# See docs/kubernetes.md. Sizes are whole numbers of Mi or Gi.
 
 # Neither can be changed after installation. Two aliases in one parent chart need different values.
 nameOverride: ""  # objects are named RELEASE-NAME; default: gatehouse

@@ -262,7 +262,7 @@ class Export(backup_support.Case):
 
     def test_configuration_in_git_as_printed(self):
         member, work = self.member(backup=False), self.scratch()
-        section = (cluster.ROOT / "docs/export.md").read_text().partition("## Configuration in Git")[2]
+        section = (cluster.ROOT / "docs/reference/backup.md").read_text().partition("## Configuration in Git")[2]
         start, script = re.findall(r"```sh ignore\n(.*?)```", section, re.DOTALL)
         (work / "sync.sh").write_text(script)
         environment = {"PATH": f"{program('gatehousectl').resolve().parent}:{os.environ['PATH']}", "HOME": str(self.scratch()),

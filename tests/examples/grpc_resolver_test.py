@@ -53,7 +53,7 @@ class Resolver(HostCase):
         for name in ("go.mod", "go.sum"):
             shutil.copy(cluster.ROOT / "examples" / name, module)
         (module / "main.go").write_text(MAIN)
-        (module / "dial.go").write_text("package main" + manual.section("discovery.md", "etcd's gRPC resolver").split("```")[1].removeprefix("go"))
+        (module / "dial.go").write_text("package main" + manual.section("services.md", "etcd's gRPC resolver").split("```")[1].removeprefix("go"))
         environment = {**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "GOTOOLCHAIN": "local", "CGO_ENABLED": "0"}
         if not shutil.which("go") or subprocess.run(["go", "mod", "download"], cwd=module, env=environment, check=False).returncode:
             self.skipTest("needs Go and a module proxy")

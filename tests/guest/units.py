@@ -94,7 +94,7 @@ def early_exits(guest: Guest) -> None:
 
 
 def socket_activation(guest: Guest) -> None:
-    guest.run(manual.blocks("proxy-upgrade.md", "Socket activation")[0])
+    guest.run(manual.blocks("reference/proxy.md", "Socket activation")[0])
     guest.run(f"gatehouse-proxy upgrade; systemctl stop {PROXY}.service; curl -fsS http://127.0.0.1:23790/livez")
 
 

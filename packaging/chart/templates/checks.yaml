@@ -94,7 +94,7 @@
         {{- if eq .type "Ready" }}{{ $ready = eq .status "True" }}{{ end }}
       {{- end }}
       {{- if not $ready }}
-        {{- fail (printf "%s is not ready, and this upgrade would stop another member and lose the quorum. Repair it first, or see docs/helm.md#upgrade-and-uninstall" $pod) }}
+        {{- fail (printf "%s is not ready, and this upgrade would stop another member and lose the quorum. Repair it first, or see docs/reference/helm.md#upgrade-and-uninstall" $pod) }}
       {{- end }}
     {{- end }}
   {{- end }}

@@ -1,5 +1,5 @@
 // CheckOptions: one health check of a service, as declared under "check:" or in "checks:".
-// docs/checks.md describes the fields.
+// docs/reference/services.md describes the fields.
 #pragma once
 
 #include <cstdint>
