@@ -112,9 +112,9 @@ Exit Invocation::read_environment() {
     const char* value = std::getenv(variable.c_str());
     if (value == nullptr || *value == '\0') continue;
     if (flags.given(flag.name)) {
-      return {kExitError, "conflicting environment variable: both " + variable + " and --" +
-                              std::string(flag.name) + " are set; omit the flag, or unset " +
-                              variable};
+      std::string text = "conflicting environment variable: both " + variable + " and --";
+      text.append(flag.name).append(" are set; omit the flag, or unset ").append(variable);
+      return {kExitError, text};
     }
     // What cannot be read leaves the initial value, as it does with etcdctl.
     if (const Status status = flags.set(flag, value); !status.ok()) {

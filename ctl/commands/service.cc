@@ -108,7 +108,7 @@ std::string declared_instance(const Invocation& in, const JsonValue& page) {
   size_t found = 0;
   for (const JsonValue& item : page["items"].elements()) {
     if (item["service"].text() != ascii::lower(in.words.front())) continue;
-    if (item["instance"].text() == given) return given;
+    if (item["instance"].text() == given) return item["instance"].text();
     if (given.empty() || name_in_use(item) == given) {
       instance = ++found == 1 ? item["instance"].text() : "";
     }

@@ -243,8 +243,9 @@ void Translator::mirrors() {
     const std::string& outer = options_.key_namespace;
     // Keys below the namespace "/" may well begin with another slash.
     if (outer.size() > 1 && prefix.starts_with(outer)) {
-      warn(called("mirror") + " is relative to " + called("namespace") + ", so \"" + prefix +
-           "\" mirrors \"" + outer + prefix + "\"");
+      const std::string mirrored = outer + prefix;
+      std::string warning = called("mirror") + " is relative to " + called("namespace");
+      warn(warning.append(", so \"" + prefix).append("\" mirrors \"" + mirrored + '"'));
     }
   }
   if (all && options_.mirror_prefixes.size() > 1) {
