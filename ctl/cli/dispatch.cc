@@ -118,13 +118,15 @@ void warn_of_likely_mistakes(const Invocation& in) {
   if (has_pattern) warn_user("a prefix is not a pattern, so its * matches only a * in a key");
 }
 
-// Anonymous clients get either error, depending on the connection's certificate. Both stay etcd's.
+// Anonymous clients get either error, depending on the proxy's certificate. Both stay etcd's. A
+// certificate of the tool's own may name a user, who then simply lacks the permission.
 void warn_of_missing_user(const Invocation& in, const Exit& exit) {
   const auto is_empty = [&in](std::string_view flag) {
     return in.flags.find(flag) != nullptr && in.flags.printed(flag).empty();
   };
-  const bool denied = exit.message.ends_with("etcdserver: permission denied") ||
-                      exit.message.ends_with("etcdserver: user name is empty");
+  const bool denied =
+      (exit.message.ends_with("etcdserver: permission denied") && is_empty("cert")) ||
+      exit.message.ends_with("etcdserver: user name is empty");
   if (denied && is_empty("user") && is_empty("auth-jwt-token")) {
     warn_user("no --user was given, and the cluster has authentication enabled");
   }

@@ -244,8 +244,8 @@ void Translator::mirrors() {
     // Keys below the namespace "/" may well begin with another slash.
     if (outer.size() > 1 && prefix.starts_with(outer)) {
       const std::string mirrored = outer + prefix;
-      std::string warning = called("mirror") + " is relative to " + called("namespace");
-      warn(warning.append(", so \"" + prefix).append("\" mirrors \"" + mirrored + '"'));
+      warn(called("mirror") + " is relative to " + called("namespace") + ", so it mirrors \"" +
+           mirrored + "\"");
     }
   }
   if (all && options_.mirror_prefixes.size() > 1) {

@@ -8,7 +8,7 @@ import html
 import pathlib
 import re
 import statistics
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = "tests/bench/results.md"

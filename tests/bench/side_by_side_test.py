@@ -59,7 +59,7 @@ class RecordTest(unittest.TestCase):
         side_by_side.record(publish.ONE, "\n".join(lines), root)
         results, readme, page, chart = ((root / path).read_text(encoding="utf-8") for path in paths)
         self.assertEqual((results.count(publish.ONE), results.count(publish.THREE), results.count("MISSED")), (1, 1, 0))
-        self.assertIn("| 77,700 (1–2) | 1,000 (1–2) |", readme)
+        self.assertIn("p99 latency, ms | not measured | not measured |", readme)
         self.assertIn("| Put, 16 × 16 | 77,700 (1–2) | 1,000 (1–2) | 4 / 7 | 5.00 / 8.00 |", page)
         self.assertIn("| Put, 1 × 1 | not measured", page)
         self.assertIn(">77.7×<", chart)
@@ -70,7 +70,6 @@ class RecordTest(unittest.TestCase):
         lines = spread.table({publish.FIXED_PUTS: {"Gatehouse": rounds(300, 100, 150), "etcd 9.9.9": rounds(900, 2000, 1000)}})
         summary = publish.summary(publish.Results("\n".join([f"## {publish.WRITES}", *lines])))
         self.assertIn("| gatehouse-member | etcd 9.9.9 |", summary)
-        self.assertIn("CPU per put, µs | 150 (100–300) | 1,000 (900–2,000) |", summary)
         self.assertIn("p99 latency, ms | 1.50 (1.00–3.00) | 10.0 (9.00–20.0) |", summary)
 
     def test_calls_of_a_caching_run_are_summed(self) -> None:

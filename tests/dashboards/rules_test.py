@@ -24,7 +24,7 @@ INFORMATIONAL = {
     "response_memory_limit_bytes", "response_memory_waiting", "proxy_build_info", "proxy_cache_bytes", "proxy_cache_revision",
     "proxy_client_connections", "proxy_mirrors_by_use", "proxy_rest_requests_in_flight", "proxy_service_changed_timestamp_seconds",
     "proxy_services_unavailable", "proxy_upstream_requests_in_flight", "proxy_upstream_watches", "proxy_watchers", "backup_enabled",
-    "build_info",
+    "build_info", "proxy_mirrors_watched",
     "auth_enabled", "tls_shared_ca", "tls_trust_checksum", "tls_trust_entries",  # configuration, which doctor reports
     "backup_snapshot_consecutive_failures",  # for doctor; the alert uses the counter of failures
     "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms

@@ -1,4 +1,4 @@
-"""The recipe "In front of an existing etcd" of docs/proxy.md, with the installed packages and etcd's own programs."""
+"""The recipe "Run it as a systemd service" of docs/proxy.md, with the installed packages and etcd's own programs."""
 
 import contextlib
 import os
@@ -31,7 +31,7 @@ def start_etcd(stack, etcd, work):
 
 
 def check(debian, services, etcd, packages):
-    page = (cluster.ROOT / "docs/proxy.md").read_text(encoding="utf-8").partition("## In front of an existing etcd")[2]
+    page = (cluster.ROOT / "docs/proxy.md").read_text(encoding="utf-8").partition("## Run it as a systemd service")[2]
     users, certificate, install, observe = re.findall(r"(?ms)^```sh ignore\n(.*?)^```", page.replace("PASSWORD", PASSWORD))[:4]
     work = debian.root / "tmp/existing"
     with contextlib.ExitStack() as stack:

@@ -57,7 +57,7 @@ STAGES = {
         r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|watch_contract|balancing|gateway|lifecycle)",
         r"e2e/(faults|proxy_faults|impaired_members|frozen_members|deadlines|rolling|causes)", r"conformance/namespace-.*",
         # With Go.
-        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd",
+        r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd", r"e2e/mistakes",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
         r"cluster/(encodings|history_mixed)", r"clients/(scenarios|comparison)-brief", r"network/brief", r".*-go",
