@@ -127,7 +127,7 @@ class Causes(support.Case):
 
         for member in members[1:]:
             member.kill()
-        silent = [each["text"] for each in problems(proxy, "--command-timeout=2s") if each["check"] == "members"
+        silent = [each["text"] for each in problems(proxy, "--command-timeout=2s") if each["about"] == "members"
                   and "does not answer" in each["text"]]
         self.assertEqual(silent, [f"{each.name} does not answer: context deadline exceeded: dial {each.endpoint}: connection refused"
                                   for each in members[1:]])
