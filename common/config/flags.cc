@@ -76,6 +76,7 @@ class Parser {
         stray_word(word);
         break;
       }
+      previous_ = nullptr;
       rest_ = rest_.subspan(1);
       if (word == "--") {
         if (!rest_.empty()) stray_word(rest_.front());
@@ -130,6 +131,10 @@ class Parser {
     } else {
       fail("unknown command " + quote(word) + " for " + quote(schema_.program));
     }
+    if (previous_ != nullptr && previous_->type == Type::kList) {
+      flags_.errors.back().hint =
+          "--" + previous_->name + " takes a list; separate its values with commas, not spaces";
+    }
   }
 
   // The index of the option, or SIZE_MAX.
@@ -142,6 +147,7 @@ class Parser {
 
   // The value in the word, or the next word, which a boolean does not take.
   std::optional<std::string_view> value_of(const Word& word, const Option& option) {
+    previous_ = &option;
     if (word.value.has_value()) return word.value;
     if (option.type == Type::kBool || option.value_optional) return "true";
     if (rest_.empty()) return std::nullopt;
@@ -226,6 +232,7 @@ class Parser {
 
   const Schema& schema_;
   std::span<const std::string_view> rest_;
+  const Option* previous_ = nullptr;  // of the flag just before rest_, if that is known
   Flags flags_;
 };
 

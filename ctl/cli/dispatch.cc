@@ -118,16 +118,29 @@ void warn_of_likely_mistakes(const Invocation& in) {
   if (has_pattern) warn_user("a prefix is not a pattern, so its * matches only a * in a key");
 }
 
+bool uses_only_http(const Invocation& in) {
+  const auto is_http = [](const std::string& url) {
+    return url.find("http://") != std::string::npos;
+  };
+  if (in.flags.find("proxy") != nullptr && in.flags.given("proxy")) {
+    return is_http(in.flags.printed("proxy"));
+  }
+  return in.flags.find("endpoints") != nullptr &&
+         std::ranges::all_of(in.flags.texts("endpoints"), is_http);
+}
+
 // Anonymous clients get either error, depending on the proxy's certificate. Both stay etcd's. A
-// certificate of the tool's own may name a user, who then simply lacks the permission.
+// certificate of the tool's own may name a user over TLS, who then simply lacks the permission.
 void warn_of_missing_user(const Invocation& in, const Exit& exit) {
   const auto is_empty = [&in](std::string_view flag) {
     return in.flags.find(flag) != nullptr && in.flags.printed(flag).empty();
   };
-  const bool denied =
-      (exit.message.ends_with("etcdserver: permission denied") && is_empty("cert")) ||
-      exit.message.ends_with("etcdserver: user name is empty");
-  if (denied && is_empty("user") && is_empty("auth-jwt-token")) {
+  const bool denied = exit.message.ends_with("etcdserver: permission denied");
+  const bool nameless = exit.message.ends_with("etcdserver: user name is empty");
+  if (!(denied || nameless) || !is_empty("user") || !is_empty("auth-jwt-token")) return;
+  if (!is_empty("cert") && uses_only_http(in)) {
+    warn_user("no --user was given, and the certificate is not used over http://; add --user");
+  } else if (nameless || is_empty("cert")) {
     warn_user("no --user was given, and the cluster has authentication enabled");
   }
 }

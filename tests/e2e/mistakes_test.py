@@ -140,6 +140,16 @@ class Flags(support.Case):
                 lines = done.stderr.splitlines()
                 self.assertEqual((done.returncode, len(lines), lines[1]), (code, 3, f"Did you mean --{nearest}?"))
 
+    def test_a_list_with_spaces_is_told_to_use_commas(self):
+        for words, flag in (([support.PROXY, "--endpoints", "a:1"], "endpoints"),
+                            ([support.PROXY, "grpc-proxy", "start", "--endpoints=a:1"], "endpoints"),
+                            ([member_program(), "--listen-client-urls", "http://127.0.0.1:1"], "listen-client-urls")):
+            with self.subTest(words):
+                done = command(*words, "b:1")
+                self.assertEqual(done.returncode, 1)
+                self.assertIn(f"--{flag} takes a list; separate its values with commas", done.stderr)
+        self.assertEqual(command(support.PROXY, "--endpoints=a:1", "--namespace", "a", "b")[::2], (1, '"b" is not a valid flag\n'))
+
     def test_a_value_that_does_not_parse_gets_the_expected_form(self):
         for words, code, form in (([support.PROXY, "--health-check-interval", "5"], 2, "interval takes a number with a unit"),
                                   ([support.PROXY, "--health-check-interval=5", "--check-config"], 1, "takes a number with a unit"),
@@ -248,9 +258,9 @@ class Permissions(support.Case):
 
     def setUp(self):
         super().setUp()
-        tls = certificates.make(self.scratch())
-        member = self.enterContext(EtcdCluster(1, self.scratch(), ["--bcrypt-cost=4"], tls=tls, kind=self.kind))[0]
-        self.front = self.proxy([member.client_url], f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}",
+        self.tls = tls = certificates.make(self.scratch())
+        self.member = self.enterContext(EtcdCluster(1, self.scratch(), ["--bcrypt-cost=4"], tls=tls, kind=self.kind))[0]
+        self.front = self.proxy([self.member.client_url], f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}",
                                 f"--data-dir={self.scratch()}")
         for line in ("user add root:pw", "user grant-role root root", "user add app:pw", "role add app",
                      "role grant-permission app read --prefix /app/", "user grant-role app app", "auth enable"):
@@ -266,6 +276,15 @@ class Permissions(support.Case):
         key = re.search(r"must be allowed to write the key (/skydns/\S+): etcdserver: permission denied", command(*add).stderr)[1]
         self.assertEqual(tool(self.front, "--user=root:pw", "role", "grant-permission", "app", "write", key).returncode, 0)
         self.assertEqual(command(*add).returncode, 0)
+
+    def test_a_certificate_over_http_gets_a_warning(self):
+        app = certificates.make(self.scratch(), authority=self.tls, subject="/CN=app")
+        files = [f"--cacert={app.ca}", f"--cert={app.cert}", f"--key={app.key}"]
+        warning = "Warning: no --user was given, and the certificate is not used over http://; add --user\n"
+        self.assertEqual(tool(self.front.url, *files, "get", "/app/a")[::2], (1, warning + self.anonymous_error))
+        self.assertEqual(tool(self.front.url, *files, "get", "/app/a", "--user=app:pw")[::2], (0, ""))
+        self.assertEqual(tool(self.member.client_url, *files, "get", "/app/a")[::2], (0, ""))
+        self.assertEqual(tool(self.member.client_url, *files, "get", "/b")[::2], (1, "Error: etcdserver: permission denied\n"))
 
     def test_a_key_in_the_wrong_place_or_encoding_gets_a_hint(self):
         def request(method, path, body=None):
