@@ -42,6 +42,18 @@ warn_of_problems() {
   problems | while IFS= read -r problem; do say "quickstart: warning: $problem"; done
 }
 
+# --endpoints-auto-sync-interval is no remedy: it would replace the given addresses with advertised ones, which this host may not reach.
+warn_of_missing_members() {
+  local list voters given
+  list=$(ask /v3/cluster/member/list -d '{}' | tr , '\n')
+  voters=$(($(grep -c '"peerURLs"' <<<"$list" || true) - $(grep -c '"isLearner":true' <<<"$list" || true)))
+  given=$(ask /proxy/metrics | grep -c '^gatehouse_proxy_upstream_healthy{') || return 0
+  if ((given < voters)); then
+    say "quickstart: warning: --endpoints lists only $given of $voters members, so the proxy cannot fail over to the others;" \
+      "add their client URLs, separated by commas"
+  fi
+}
+
 # first_key RANGE: prints the response that has it. RANGE is the JSON fields key and range_end.
 first_key() { ask /v3/kv/range -d "{$1,\"limit\":1,\"keys_only\":true}"; }
 
@@ -120,6 +132,7 @@ serve_existing_cluster() {
   fi
   printf '\nWeb page: http://%s/ui\n\n' "$address"
   warn_of_problems
+  warn_of_missing_members
   if [[ -n $once ]]; then
     check_demos
     return

@@ -90,6 +90,22 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
   }
 }
 
+// Anyone may read these, so they name only configured prefixes, as the metrics do. DNS reports on
+// its own mirror.
+std::vector<std::string> mirror_problems(const Shared& shared) {
+  std::vector<std::string> problems;
+  const auto list = shared.mirrors.list();
+  for (const auto& each : *list) {
+    if (each->automatic() || shared.mirrors.serves_dns(*each)) continue;
+    if (each->state() != mirror::State::kDenied) continue;
+    problems.emplace_back("mirror ")
+        .append(each->whole() ? "\"\"" : each->prefix())
+        .append(shared.account ? ": the proxy's --user may not read it"
+                               : ": the proxy needs a --user who may read it");
+  }
+  return problems;
+}
+
 }  // namespace
 
 Shared::Shared(Process& the_process, std::string the_name, RouteOptions the_options,
@@ -150,7 +166,8 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                      return dialer_for(address, http_tls_);
                    }),
       admin_{upstream_, http_dialer_, shared.process.shutting_down,
-             [&shared] { return dns::access_problem(shared.mirrors); }} {
+             [&shared] { return dns::access_problem(shared.mirrors); },
+             [&shared] { return mirror_problems(shared); }} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);

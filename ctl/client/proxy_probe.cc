@@ -24,6 +24,8 @@ ProxyProblems parse_proxy_problems(std::string_view body) {
     std::erase_if(line, [](unsigned char c) { return c < ' '; });  // it goes to a terminal
     if (line.starts_with("member ")) {
       problems.members.push_back(std::move(line));
+    } else if (line.starts_with("mirror ")) {
+      problems.mirrors.push_back(std::move(line));
     } else if (line.starts_with("the members refuse")) {
       problems.user = std::move(line);
     } else if (line.starts_with("DNS ")) {

@@ -21,6 +21,7 @@ inline constexpr char kVerboseReadinessPath[] = "/readyz?verbose";
 // What a proxy reports at that path. All are empty for a member's response.
 struct ProxyProblems {
   std::vector<std::string> members;  // "member ENDPOINT: cause"
+  std::vector<std::string> mirrors;  // "mirror PREFIX: cause"
   std::string user;                  // why the members refuse the proxy's --user
   std::string dns;                   // why its DNS queries fail
 

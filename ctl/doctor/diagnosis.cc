@@ -126,7 +126,7 @@ class Diagnosis {
   }
 
   // For members that run, but do not answer this host. A TLS error shows that it reaches them.
-  std::string access_remedy(const char* otherwise) const {
+  std::string access_remedy(const std::string& otherwise) const {
     const auto failed_in_tls = [](const SurveyedMember& member) {
       return member.error.find("tls: ") != std::string::npos ||
              member.error.find(" speaks TLS") != std::string::npos;
@@ -134,6 +134,22 @@ class Diagnosis {
     if (std::ranges::none_of(members_, failed_in_tls)) return otherwise;
     return "TLS with the members fails. Give doctor their --cacert, --cert and --key, and write "
            "http:// before the address of a proxy that has no TLS";
+  }
+
+  size_t voter_count() const {
+    return static_cast<size_t>(std::ranges::count(members_, false, &SurveyedMember::learner));
+  }
+
+  bool proxy_lacks_members() const {
+    return survey_.proxy_endpoints > 0 && survey_.proxy_endpoints < voter_count();
+  }
+
+  // For members that were not asked, because doctor may have only the proxy's addresses of them.
+  std::string address_remedy(const char* otherwise) const {
+    if (!proxy_lacks_members()) return otherwise;
+    return "the proxy's --endpoints list only " + std::to_string(survey_.proxy_endpoints) + " of " +
+           std::to_string(voter_count()) +
+           " members. Add the others, so that it can fail over and doctor can check them";
   }
 
   // Adding it again with the listed URL would not help if that URL is the mistake.
@@ -209,6 +225,10 @@ class Diagnosis {
                                  : "repair the member or the path to it, or correct the proxy's "
                                    "flags and restart it"});
       }
+      for (const std::string& mirror : proxy.problems.mirrors) {
+        note("proxy", proxy.endpoint + " does not serve " + mirror,
+             "give the proxy a --user who may read the whole prefix, or remove it from --mirror");
+      }
       if (!proxy.problems.user.empty()) {
         problem("proxy", proxy.endpoint + ": " + proxy.problems.user,
                 "correct the proxy's --user and its password, or create that user");
@@ -222,11 +242,11 @@ class Diagnosis {
   }
 
   void check_quorum() {
-    size_t voters = 0, healthy = 0, unknown = 0;
+    const size_t voters = voter_count();
+    size_t healthy = 0, unknown = 0;
     std::set<uint64_t> led_histories;
     for (const SurveyedMember& member : members_) {
       if (member.learner) continue;
-      ++voters;
       if (member.status && member.status->leader() != 0) ++healthy;
       if (!member.status && member.error.empty()) ++unknown;
       if (!member.status || member.status->leader() == 0) continue;
@@ -242,7 +262,8 @@ class Diagnosis {
     const size_t needed = voters / 2 + 1;
     std::string text =
         std::to_string(healthy) + " of " + std::to_string(voters) + " voters healthy";
-    if (healthy < needed && survey_.quorum_confirmed) {
+    const bool too_few_listed = proxy_lacks_members() && healthy + unknown >= needed;
+    if (healthy < needed && survey_.quorum_confirmed && !too_few_listed) {
       return note("quorum", "the cluster has a quorum, but too few members answer this host",
                   access_remedy("run doctor from a host that reaches the members' client URLs"));
     }
@@ -257,7 +278,7 @@ class Diagnosis {
     }
     if (unknown > 0) {
       return note("quorum", text + ", " + std::to_string(unknown) + " not checked",
-                  "set --endpoints to a member instead of the proxy");
+                  address_remedy("set --endpoints to a member instead of the proxy"));
     }
     if (const SurveyedMember* leader = leader_of(survey_)) text += ", led by " + leader->name;
     if (healthy > needed) {
@@ -320,10 +341,9 @@ class Diagnosis {
       }
     }
     if (!indirect.empty()) {
-      note(
-          "members", indirect + ": running, but only quorum and quota can be checked from here",
-          access_remedy(
-              "run doctor from a host that reaches the client URLs, with a member in --endpoints"));
+      note("members", indirect + ": running, but only quorum and quota can be checked from here",
+           access_remedy(address_remedy("run doctor from a host that reaches the client URLs, with "
+                                        "a member in --endpoints")));
     }
     if (versions.size() > 1) {
       note("members", "versions range from " + *versions.begin() + " to " + *versions.rbegin(),

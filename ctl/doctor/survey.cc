@@ -184,6 +184,8 @@ bool reports_failure(const std::string& body, const SurveyedMember& member) {
   });
 }
 
+bool is_routed(const MetricsPage::Sample& sample) { return !sample.label("route").empty(); }
+
 class Surveyor {
  public:
   explicit Surveyor(ClientOptions options) : options_(std::move(options)) {}
@@ -201,6 +203,7 @@ class Surveyor {
       options_.token = survey_.entry->token();
       options_.user.clear();
       probe_all(further_endpoints());
+      if (urls_are_hidden_) count_proxy_endpoints();
       for (const etcdserverpb::Member& member : list_.members()) add_member(member);
       std::sort(survey_.members.begin(), survey_.members.end(),
                 [](const auto& a, const auto& b) { return a.name < b.name; });
@@ -287,11 +290,16 @@ class Surveyor {
     for (const EndpointProbe& probe : probes_) {
       const auto upstreams = probe.metrics.samples("gatehouse_proxy_upstream_healthy");
       // With routes, some of them belong to other clusters, which must not see the token.
-      const auto routed = [](const auto& sample) { return !sample.label("route").empty(); };
-      if (!urls_are_hidden_ || std::any_of(upstreams.begin(), upstreams.end(), routed)) continue;
+      if (!urls_are_hidden_ || std::ranges::any_of(upstreams, is_routed)) continue;
       for (const MetricsPage::Sample& upstream : upstreams) add(upstream.label("endpoint"));
     }
     return endpoints;
+  }
+
+  void count_proxy_endpoints() {
+    const auto entry = std::ranges::find(probes_, survey_.entry, &EndpointProbe::client);
+    const auto upstreams = entry->metrics.samples("gatehouse_proxy_upstream_healthy");
+    if (std::ranges::none_of(upstreams, is_routed)) survey_.proxy_endpoints = upstreams.size();
   }
 
   void add_member(const etcdserverpb::Member& listed) {

@@ -70,6 +70,8 @@ struct Survey {
   std::vector<Proxy> proxies;           // those among --endpoints
   std::shared_ptr<Client> entry;        // of the endpoint that listed the members
   bool quorum_confirmed = false;        // by a read; tried only if some member has no status
+  // The number of endpoints of `entry`, if it is a proxy that hides the members' URLs; else 0.
+  size_t proxy_endpoints = 0;
   std::vector<Expiry> expiries;
   std::optional<bool> auth_enabled;
   // One description for each endpoint that is not in the cluster of `entry`.

@@ -115,6 +115,14 @@ function* upstreamFaults(metrics, warnings) {
   if (dns) yield banner("bad", "This proxy cannot serve DNS", dns);
 }
 
+function* mirrorFaults(metrics, warnings) {
+  const causes = warnings.flatMap((line) => /^mirror (.*)/.exec(line)?.[1] ?? []);
+  const withCause = (prefix) => causes.find((cause) => cause.startsWith(`${prefix}: `)) ?? prefix;
+  const idle = (metrics.latest.get("gatehouse_proxy_cache_serving") ?? []).filter(({value}) => isZero(value));
+  const lines = new Set(idle.map(({labels}) => withCause(labels.prefix || '""')));
+  if (lines.size) yield banner("warn", "Mirrors are not serving", [...lines].sort().join("\n"));
+}
+
 export function* proxyFaults(metrics, readiness = [], ignoredSettings = []) {
   if (ignoredSettings.length) yield banner("warn", "This proxy ignores settings", ignoredSettings.join("\n"));
   if (!metrics) return;
@@ -124,10 +132,8 @@ export function* proxyFaults(metrics, readiness = [], ignoredSettings = []) {
   const kept = metrics.value("gatehouse_proxy_kept_instances");
   if (kept) yield banner("warn", "Expired instances are kept", `This host still uses ${kept} whose ports accept connections. See This proxy.`);
   if (metrics.value("gatehouse_proxy_declarations_rejected")) yield banner("warn", "Declarations were rejected", "See This proxy.");
-  for (const [title, name, label] of [["Templates are out of date", "gatehouse_proxy_template_current", "file"],
-                                      ["Mirrors are not serving", "gatehouse_proxy_cache_serving", "prefix"]]) {
-    const list = listWhere(metrics, name, label, isZero);
-    if (list) yield banner("warn", title, list);
-  }
+  const outdated = listWhere(metrics, "gatehouse_proxy_template_current", "file", isZero);
+  if (outdated) yield banner("warn", "Templates are out of date", outdated);
+  yield* mirrorFaults(metrics, readiness);
   yield* processFaults(metrics, "this proxy");
 }

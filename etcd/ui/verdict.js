@@ -34,7 +34,9 @@ function* memberParts(own, roster, proxy) {
     const checked = count(({hasLeader, failure}) => hasLeader !== undefined || failure);
     const total = Math.max(roster.listed || count(() => true), healthy), unchecked = Math.max(0, total - checked);
     yield {text: `${healthy} of ${countOfNoun(total, "member")} healthy`, fault: healthy + unchecked < total};
-    if (unchecked) yield {text: `${unchecked} not checked`, unproven: true};
+    // In front of etcd, the roster has one entry for each of the proxy's endpoints.
+    const cause = proxy && roster.all.length < total ? ` (this proxy's --endpoints list only ${roster.all.length}; add the others for failover)` : "";
+    if (unchecked) yield {text: `${unchecked} not checked${cause}`, unproven: true};
   } else if (endpoints.length) {
     const usable = endpoints.filter(({value}) => value > 0).length;
     yield {text: `${usable} of ${countOfNoun(endpoints.length, "member")} usable by this proxy`, fault: usable < endpoints.length, unproven: true};

@@ -73,6 +73,22 @@ web::Answer checks_answer(std::string_view check, const std::string& reason, boo
   return answer;
 }
 
+// Part of a problem's text comes from a member, and must not start a line of its own.
+std::string on_one_line(std::string text) {
+  std::ranges::replace_if(
+      text, [](unsigned char c) { return c < ' '; }, ' ');
+  return text;
+}
+
+// The read's own error is usually just an exceeded deadline.
+std::string with_causes(std::string reason, const upstream::Upstream& upstream) {
+  if (reason.empty()) return reason;
+  for (const std::string& problem : upstream.problems()) {
+    reason.append("; ").append(on_one_line(problem));
+  }
+  return reason;
+}
+
 // These do not fail the check by themselves, because reads may still work. After an alarm, every
 // other proxy has the same cluster, and clients do not depend on the proxy's --user.
 std::string warning_lines(const Context& context) {
@@ -84,11 +100,9 @@ std::string warning_lines(const Context& context) {
   if (const std::string dns = context.dns_problem(); !dns.empty()) {
     problems.push_back("DNS queries fail: " + dns);
   }
-  for (std::string& problem : problems) {
-    // Part of the text comes from a member, and must not start a line of its own.
-    std::ranges::replace_if(
-        problem, [](unsigned char c) { return c < ' '; }, ' ');
-    lines.append("[!]").append(problem).append("\n");
+  for (std::string& problem : context.mirror_problems()) problems.push_back(std::move(problem));
+  for (const std::string& problem : problems) {
+    lines.append("[!]").append(on_one_line(problem)).append("\n");
   }
   return lines;
 }
@@ -143,7 +157,10 @@ std::unique_ptr<http::StreamHandler> start_livez(http::ServerStream& stream) {
 
 std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& stream,
                                                           const Context& context) {
-  return std::make_unique<ReadCheck>(stream, context.upstream, health_answer);
+  return std::make_unique<ReadCheck>(stream, context.upstream,
+                                     [&context](const std::string& reason) {
+                                       return health_answer(with_causes(reason, context.upstream));
+                                     });
 }
 
 std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
@@ -154,7 +171,8 @@ std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
   }
   return std::make_unique<ReadCheck>(
       stream, context.upstream, [&context, verbose](const std::string& reason) {
-        web::Answer answer = checks_answer("linearizable_read", reason, verbose);
+        web::Answer answer = checks_answer(
+            "linearizable_read", verbose ? reason : with_causes(reason, context.upstream), verbose);
         if (verbose) answer.body.insert(0, warning_lines(context));
         return answer;
       });

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/http/exchange.h"
 #include "common/net/dialer.h"
@@ -28,15 +29,17 @@ struct Context {
   net::Dialer& http_dialer;                       // for httpio::OneRequest
   const std::atomic<bool>& shutting_down;         // set by the process, on any thread
   std::function<std::string()> dns_problem;       // why DNS queries fail, or empty
+  std::function<std::vector<std::string>()> mirror_problems;  // "mirror PREFIX: cause"
 };
 
 // The event loop runs. It ignores the members, which a restart of the proxy would not repair.
 std::unique_ptr<http::StreamHandler> start_livez(http::ServerStream& stream);
-// check_members(): {"health":"true","reason":""} or 503.
+// check_members(): {"health":"true","reason":""}, or 503 with Upstream::problems() in the reason.
 std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& stream,
                                                           const Context& context);
 // The same check, and the proxy is not shutting down. ?verbose lists the checks, after a line that
-// begins with "[!]" for each active alarm, each of Upstream::problems() and a problem of DNS.
+// begins with "[!]" for each active alarm, each of Upstream::problems(), a problem of DNS and each
+// problem of a mirror.
 std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
                                                   const Context& context);
 // A member's response to a GET of the same path.

@@ -10,6 +10,7 @@ from tests.e2e import support
 from tests.lib import certificates, cluster, dns_message, etcd_rest
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_grpc import grpc
+from tests.lib.go_cases import needs_go
 
 
 def tool(server: object, *words: str) -> cluster.Completed:
@@ -82,6 +83,40 @@ class Causes(support.Case):
         cluster.ctl(member, "--user=root:pw", "user", "add", "app:secret")
         wait_for(lambda: readiness(proxy) == (200, "[+]linearizable_read ok\nok\n"), "the proxy to sign in")
 
+    def test_a_mirror_that_the_user_may_not_read(self) -> None:
+        member = self.members()[0]
+        for line in ("user add root:pw", "user grant-role root root", "user add app:pw", "role add app", "user grant-role app app",
+                     "role grant-permission app read --prefix /app/", "auth enable"):
+            cluster.ctl(member, *line.split())
+        for flags, cause in ((["--mirror=/secret"], "the proxy needs a --user who may read it"),
+                             (["--mirror=/app/,/secret", "--user=app:pw"], "the proxy's --user may not read it")):
+            proxy = self.proxy([member.endpoint], *flags)
+            expected = (200, f"[!]mirror /secret: {cause}\n[+]linearizable_read ok\nok\n")
+            wait_for(lambda proxy=proxy, expected=expected: readiness(proxy) == expected, f"{cause} in /readyz")
+            self.assertIn(b'prefix="/secret"', cluster.http_get(proxy.port, "/proxy/metrics")[1], "the prefix is public already")
+            done = tool(proxy, "doctor", "-w", "json", "--user=root:pw")
+            self.assertEqual(done.returncode, 0, done)
+            self.assertEqual([(each["verdict"], each["text"]) for each in json.loads(done.stdout) if each["about"] == "proxy"],
+                             [("note", f"{proxy.endpoint} does not serve mirror /secret: {cause}")])
+        cluster.ctl(member, "--user=root:pw", "role", "grant-permission", "app", "read", "--prefix", "/secret")
+        wait_for(lambda: readiness(proxy) == (200, "[+]linearizable_read ok\nok\n"), "the mirror to load")
+
+    def check_a_proxy_with_one_of_three_members(self, kind: str) -> None:
+        members = self.enterContext(cluster.EtcdCluster(3, kind=kind))
+        proxy = self.proxy(members.endpoints[:1], f"--advertise-client-url=http://127.0.0.1:{cluster.free_port()}")
+        wait_for(lambda: readiness(proxy)[0] == 200, "the proxy to connect")
+        done = tool(proxy, "doctor")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertIn("the proxy's --endpoints list only 1 of 3 members. Add the others", " ".join(done.stdout.split()))
+        self.assertNotRegex(done.stdout, "too few members answer|from a host that reaches")
+
+    def test_a_proxy_with_one_of_three_members(self) -> None:
+        self.check_a_proxy_with_one_of_three_members(self.kind)
+
+    @needs_go
+    def test_a_proxy_with_one_of_three_etcd_members(self) -> None:
+        self.check_a_proxy_with_one_of_three_members(cluster.ETCD_37)
+
     def test_dns_with_authentication(self) -> None:
         member = self.members()[0]
         for words in (("user", "add", "root:pw"), ("user", "grant-role", "root", "root"), ("user", "add", "app:pw"), ("auth", "enable")):
@@ -131,6 +166,12 @@ class Causes(support.Case):
                   and "does not answer" in each["text"]]
         self.assertEqual(silent, [f"{each.name} does not answer: context deadline exceeded: dial {each.endpoint}: connection refused"
                                   for each in members[1:]])
+        wait_for(lambda: b"no leader" in cluster.http_get(proxy.port, "/health")[1], "the lost leader in /health")
+        for path in ("/health", "/readyz"):
+            status, body = cluster.http_get(proxy.port, path)
+            self.assertEqual(status, 503)
+            self.assertRegex(body.decode(), f"GET ERROR:[^;]+; member {members[0].endpoint}: [^;]*no leader" +
+                             "".join(f"; member {each.endpoint}: [^;]*connection refused" for each in members[1:]))
 
         members[0].kill()
         wait_for(lambda: all("refused" in each.get("problem", "") for each in upstreams(proxy)), "every loop to notice")

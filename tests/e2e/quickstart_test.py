@@ -82,12 +82,15 @@ class ExistingCluster(support.Case):
         self.assertEqual(demos, [])
         self.assertIn("older than 3.5.13", printed)
 
-    def test_a_dead_endpoint_and_a_lost_quorum(self):
+    def test_a_dead_or_missing_endpoint_and_a_lost_quorum(self):
         members, closed = self.enterContext(EtcdCluster(3, self.scratch(), kind=OURS)), f"127.0.0.1:{cluster.free_port()}"
         endpoints = ",".join(members.endpoints)
         self.assertEqual(quickstart("--endpoints", endpoints)[::2], (0, ""))
         self.assertEqual(quickstart("--endpoints", f"{endpoints},{closed}")[::2],
                          (0, f"quickstart: warning: member {closed}: dial {closed}: connection refused\n"))
+        code, _, warning = quickstart("--endpoints", members[0].endpoint)
+        self.assertEqual(code, 0)
+        self.assertRegex(warning, r"\Aquickstart: warning: --endpoints lists only 1 of 3 members, .* fail over .* add their client URLs")
         for member in members[:2]:
             member.kill()
         done = quickstart("--endpoints", endpoints)

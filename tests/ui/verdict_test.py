@@ -58,9 +58,18 @@ class Verdict(UiCase):
     def test_members_that_the_proxy_does_not_know_are_neither_healthy_nor_sick(self) -> None:
         etcd = self.enterContext(cluster.EtcdCluster(3, kind=cluster.ETCD_37))
         page = self.open(self.enterContext(cluster.Proxy(etcd.endpoints[:1], PROGRAMS["proxy"])).port)
-        self.expect(page, "1 of 3 members healthy, 2 not checked", "")
+        verdict = "1 of 3 members healthy, 2 not checked (this proxy's --endpoints list only 1; add the others for failover)"
+        self.expect(page, verdict, "")
         etcd[2].kill()
-        self.expect(page, "1 of 3 members healthy, 2 not checked, 1 warning", "warn")
+        self.expect(page, f"{verdict}, 1 warning", "warn")
+
+    def test_a_mirror_that_the_user_may_not_read(self) -> None:
+        members = self.members()
+        enable_auth(port_of(members[0]), {"/app/": "READ"})
+        page = self.open(self.proxy_for(members, "--user=app:pw", "--mirror=/app/,/secret").port)
+        page.wait_for_part("#banners", "may not read it")
+        self.expect(page, "1 of 1 member usable by this proxy, 1 warning", "warn")
+        self.assertEqual(page.texts("#banners span"), ["/secret: the proxy's --user may not read it"])
 
     def test_before_signing_in(self) -> None:
         members = self.members()
