@@ -45,6 +45,8 @@ warn_of_problems() {
 # --endpoints-auto-sync-interval is no remedy: it would replace the given addresses with advertised ones, which this host may not reach.
 warn_of_missing_members() {
   local list voters given
+  # A name may stand for all members.
+  [[ ${endpoints//localhost/} =~ ^((https?://)?[][0-9.:]*/?,?)+$ ]] || return 0
   list=$(ask /v3/cluster/member/list -d '{}' | tr , '\n')
   voters=$(($(grep -c '"peerURLs"' <<<"$list" || true) - $(grep -c '"isLearner":true' <<<"$list" || true)))
   given=$(ask /proxy/metrics | grep -c '^gatehouse_proxy_upstream_healthy{') || return 0

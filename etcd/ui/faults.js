@@ -130,7 +130,7 @@ export function* proxyFaults(metrics, readiness = [], ignoredSettings = []) {
   const {wanted, missing} = registrationsOf(metrics);
   if (missing) yield banner("bad", "Services of this host are not registered", `Clients cannot find ${missing} of ${wanted} healthy instances. See This proxy.`);
   const kept = metrics.value("gatehouse_proxy_kept_instances");
-  if (kept) yield banner("warn", "Expired instances are kept", `This host still uses ${kept} whose ports accept connections. See This proxy.`);
+  if (kept) yield banner("warn", "Expired instances are kept", `This host still uses ${kept} whose processes respond. See This proxy.`);
   if (metrics.value("gatehouse_proxy_declarations_rejected")) yield banner("warn", "Declarations were rejected", "See This proxy.");
   const outdated = listWhere(metrics, "gatehouse_proxy_template_current", "file", isZero);
   if (outdated) yield banner("warn", "Templates are out of date", outdated);
