@@ -132,7 +132,7 @@ class OpenApi(RestCase):
         fields += [each for schema in document["components"]["schemas"].values() for each in schema.get("properties", {}).items()]
         wide = {name for name, schema in fields if schema.get("items", schema).items() >= {"type": "integer", "format": "int64"}.items()}
         # Times, sizes of reports and a 32-bit checksum, all far below 2^53.
-        self.assertEqual(wide, {"ttl", "window", "leftovers_ms", "certificate_expiry", "limit", "depth", "hash"})
+        self.assertEqual(wide, {"ttl", "window", "leftovers_ms", "certificate_expiry", "limit", "depth", "hash", "min-healthy"})
 
     def test_every_field_of_the_services_is_described(self):
         document, proxy = json.loads(self.document), self.application_host()
