@@ -57,7 +57,8 @@ function healthOf(status) {
     if (type) alarms.push({type, member: formatId(id) ? nameOf(id) : "the cluster"});
     else if (text !== "etcdserver: no leader") errors.push(text);
   }
-  return {name: nameOf(status.header.member_id), hasLeader: Boolean(formatId(status.leader)), alarms, errors};
+  return {get name() { return nameOf(status.header.member_id); },  // the member list may arrive later
+          hasLeader: Boolean(formatId(status.leader)), alarms, errors};
 }
 
 function take(status) {
