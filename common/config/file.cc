@@ -75,6 +75,21 @@ bool lacks_unit(const Option& option, const YAML::Node& node, const Value& value
   return duration.count() > 0 && duration < std::chrono::milliseconds(1);
 }
 
+// The keys and sections that a file may have.
+std::vector<std::string> known_keys(const Schema& schema) {
+  std::vector<std::string> keys = schema.keys_of_others;
+  if (!schema.items.key.empty()) keys.push_back(schema.items.key);
+  for (const Option& option : schema.options) {
+    const std::string key = file_key(option);
+    if (key.empty()) continue;
+    keys.push_back(key);
+    for (size_t dot = key.find('.'); dot != std::string::npos; dot = key.find('.', dot + 1)) {
+      keys.push_back(key.substr(0, dot));
+    }
+  }
+  return keys;
+}
+
 class Reader {
  public:
   // `prefix` is what messages put before a key.
@@ -123,22 +138,6 @@ class Reader {
     content_.mistakes.push_back({option, place(node, key) + ": " + what});
   }
 
-  std::vector<std::string> known_keys() const {
-    std::vector<std::string> keys = schema_.keys_of_others;
-    if (!schema_.items.key.empty()) keys.push_back(schema_.items.key);
-    for (const Option& option : schema_.options) {
-      const std::string key = file_key(option);
-      if (key.empty()) continue;
-      keys.push_back(key);
-      for (size_t dot = key.find('.'); dot != std::string::npos; dot = key.find('.', dot + 1)) {
-        keys.push_back(key.substr(0, dot));
-      }
-    }
-    return keys;
-  }
-
-  bool is_known(const std::string& key) const { return std::ranges::count(known_keys(), key) > 0; }
-
   UnknownKey unknown_key(const YAML::Node& name, const std::string& key) const {
     UnknownKey unknown{.place = place(name, key)};
     if (name.Scalar().starts_with(kNoBreakSpace)) {
@@ -149,7 +148,7 @@ class Reader {
     if (content_.unknown.size() >= kMaxSuggestions) return unknown;
     const auto flag = std::ranges::find(schema_.options, key, &Option::name);
     if (flag == schema_.options.end()) {
-      unknown.nearest = nearest_name(key, known_keys());
+      unknown.nearest = nearest_name(key, known_keys_);
     } else {
       unknown.nearest = file_key(*flag);  // in a section
       unknown.is_flag = unknown.nearest.empty();
@@ -173,7 +172,8 @@ class Reader {
       std::ranges::replace(hyphenated, '_', '-');
       // If a file has both spellings, the one with underscores stays unknown.
       const bool respelled = hyphenated != key && !schema_.etcd_file_rules &&
-                             !written.contains(hyphenated) && is_known(hyphenated);
+                             !written.contains(hyphenated) &&
+                             std::ranges::count(known_keys_, hyphenated) > 0;
       if (respelled) key = hyphenated;
       const size_t earlier_mistakes = content_.mistakes.size();
       if (seen.insert(key).second) {
@@ -320,6 +320,7 @@ class Reader {
   const Schema& schema_;
   const std::string name_;
   const std::string prefix_;
+  const std::vector<std::string> known_keys_ = known_keys(schema_);
   std::string_view text_;  // empty for an item, whose unknown keys are always errors
   FileContent content_;
 };

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "common/base/spelling.h"
+#include "common/net/address.h"
 #include "ctl/cli/help.h"
 #include "ctl/cli/invocation.h"
 
@@ -120,10 +121,11 @@ void warn_of_likely_mistakes(const Invocation& in) {
 
 bool uses_only_http(const Invocation& in) {
   const auto is_http = [](const std::string& url) {
-    return url.find("http://") != std::string::npos;
+    const Result<net::Address> address = net::parse_address(url);
+    return address.ok() && address->security == net::Address::Security::kClear;
   };
   if (in.flags.find("proxy") != nullptr && in.flags.given("proxy")) {
-    return is_http(in.flags.printed("proxy"));
+    return is_http(in.flags.text("proxy"));
   }
   return in.flags.find("endpoints") != nullptr &&
          std::ranges::all_of(in.flags.texts("endpoints"), is_http);

@@ -296,9 +296,14 @@ class Surveyor {
     return endpoints;
   }
 
-  void count_proxy_endpoints() {
+  const EndpointProbe& entry_probe() const {
     const auto entry = std::ranges::find(probes_, survey_.entry, &EndpointProbe::client);
-    const auto upstreams = entry->metrics.samples("gatehouse_proxy_upstream_healthy");
+    CHECK(entry != probes_.end());
+    return *entry;
+  }
+
+  void count_proxy_endpoints() {
+    const auto upstreams = entry_probe().metrics.samples("gatehouse_proxy_upstream_healthy");
     if (std::ranges::none_of(upstreams, is_routed)) survey_.proxy_endpoints = upstreams.size();
   }
 
@@ -344,25 +349,24 @@ class Surveyor {
 
   // A cluster that was founded twice has one cluster ID, so histories and leaders count too.
   void find_strangers() {
-    const auto entry = std::ranges::find(probes_, survey_.entry, &EndpointProbe::client);
-    CHECK(entry != probes_.end());
+    const EndpointProbe& entry = entry_probe();
     const auto listed = [this](uint64_t id) {
       return std::ranges::find(survey_.members, id, &SurveyedMember::id) != survey_.members.end();
     };
     for (const EndpointProbe& probe : probes_) {
       if (!probe.client || probe.client == survey_.entry) continue;
       const bool other_id =
-          probe.status.header().cluster_id() != entry->status.header().cluster_id();
-      const bool other_leader = !probe.proxy && !entry->proxy && probe.status.leader() != 0 &&
+          probe.status.header().cluster_id() != entry.status.header().cluster_id();
+      const bool other_leader = !probe.proxy && !entry.proxy && probe.status.leader() != 0 &&
                                 !listed(probe.status.leader());
       // The diagnosis compares the members' histories.
       const bool other_history =
-          etcd::histories_differ(history_id_of(probe), history_id_of(*entry)) &&
+          etcd::histories_differ(history_id_of(probe), history_id_of(entry)) &&
           std::ranges::none_of(survey_.members, [&](const SurveyedMember& member) {
             return member.history_id == history_id_of(probe);
           });
       if (!other_id && !other_leader && !other_history) continue;
-      survey_.strangers.push_back(identity_of(*entry) + " and " + identity_of(probe));
+      survey_.strangers.push_back(identity_of(entry) + " and " + identity_of(probe));
     }
   }
 
