@@ -10,7 +10,7 @@ from tests.guest.disk import run
 from tests.lib import cluster
 
 PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "gatehousectl"}
-RELEASES = {"0.1.0": "5d0c108", "0.2.0": "a8ed771e", "0.3.0": "9324ee3b", "0.4.0": "98e5b760"}
+RELEASES = {"0.1.0": "5d0c108", "0.2.0": "a8ed771e", "0.3.0": "9324ee3b", "0.4.0": "98e5b760", "0.5.0": "52025cac"}
 
 
 def pack_releases(output: pathlib.Path) -> None:

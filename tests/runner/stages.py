@@ -37,6 +37,7 @@ RELEASE_5D0C108 = "tests/compatibility/previous_release programs 5d0c108"  # the
 RELEASE_A8ED771E = "tests/compatibility/previous_release programs a8ed771e"  # 0.2.0
 RELEASE_9324EE3B = "tests/compatibility/previous_release programs 9324ee3b"  # 0.3.0
 RELEASE_98E5B760 = "tests/compatibility/previous_release programs 98e5b760"  # 0.4.0
+RELEASE_52025CAC = "tests/compatibility/previous_release programs 52025cac"  # 0.5.0
 
 STAGES = {
     "default": Stage("most unit tests, released data and the main tests of whole programs",
@@ -102,8 +103,8 @@ STAGES = {
 EXTRAS = {
     r"e2e/backup_s3": Stage("S3 servers", packages=("s3",), needs=S3_SERVERS),
     r"ui/.*": Stage("Chromium", packages=("browser",)),
-    r"guest/.*|examples/zero-downtime": Stage("qemu and earlier releases", packages=("guest",),
-                                              needs=(RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B, RELEASE_98E5B760)),
+    r"guest/.*|examples/zero-downtime": Stage("qemu and earlier releases", packages=("guest",), needs=(
+        RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B, RELEASE_98E5B760, RELEASE_52025CAC)),
 }
 CI_STAGES = ("default", "lint", "integration", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
