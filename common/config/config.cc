@@ -438,20 +438,6 @@ Exit usage_error(const Schema& schema, std::string_view message) {
   return failure(std::string(message) + "\nRun '" + schema.program + " --help' for usage.");
 }
 
-std::string_view source_name(Source source) {
-  switch (source) {
-    case Source::kDefault:
-      return "default";
-    case Source::kFile:
-      return "file";
-    case Source::kEnvironment:
-      return "environment";
-    case Source::kFlag:
-      return "flag";
-  }
-  return "";
-}
-
 const Settings::Entry& Settings::find(std::string_view name) const {
   const auto found = std::find_if(entries_.begin(), entries_.end(),
                                   [&](const Entry& entry) { return entry.name == name; });

@@ -99,7 +99,6 @@ enum class Syntax : uint8_t {
 };
 
 enum class Source : uint8_t { kDefault, kFile, kEnvironment, kFlag };
-std::string_view source_name(Source source);  // "default", "file", "environment", "flag"
 
 // A key of the file that holds a list of mappings, "routes: [{…}, {…}]": each is read as the file
 // is, and messages call its keys "routes[1].name". Unknown ones are an error.

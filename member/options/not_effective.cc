@@ -11,14 +11,12 @@ namespace gatehouse::member {
 
 namespace {
 
-using Then = NotEffective::Then;
-
 constexpr NotEffective kNotYetEffective[] = {
-    {"enable-pprof", "", Then::kTell, "use perf to profile this process"},
-    {"downgrade-check-time", "", Then::kTell,
+    {"enable-pprof", "use perf to profile this process"},
+    {"downgrade-check-time",
      "a downgrade ends when a member of the older release leads, or when it is cancelled"},
-    {"socket-reuse-port", "", Then::kTellOfPart, "it applies only to client listeners"},
-    {"backend-bbolt-freelist-type", "", Then::kTell, "the backend is not bbolt"},
+    {"socket-reuse-port", "it applies only to client listeners", /*partly=*/true},
+    {"backend-bbolt-freelist-type", "the backend is not bbolt"},
 };
 
 // A gate that changes nothing when it is set to other than its default.
@@ -48,25 +46,16 @@ std::map<std::string, std::string> default_texts(const config::Schema& schema) {
 std::span<const NotEffective> not_yet_effective() { return kNotYetEffective; }
 
 void find_not_effective(const config::Schema& schema, const OptionValues& values,
-                        const FeatureGates& gates, std::vector<std::string>* told,
-                        config::Mistakes* mistakes) {
+                        const FeatureGates& gates, std::vector<std::string>* lines) {
   const std::map<std::string, std::string> defaults = default_texts(schema);
   const auto effective = values.settings().effective();
   const std::map<std::string, std::string> texts(effective.begin(), effective.end());
   for (const NotEffective& entry : kNotYetEffective) {
     const std::string& text = texts.at(std::string(values.given(entry.option)));
     if (text == defaults.at(std::string(entry.option))) continue;
-    if (!text.starts_with(entry.value_prefix)) continue;
-    std::string line = "--" + std::string(entry.option);
-    if (!entry.value_prefix.empty()) line += "=" + std::string(entry.value_prefix);
-    line += entry.then == Then::kTellOfPart ? " is only partly supported: "
-                                            : " is not supported by this release: ";
-    line += entry.because;
-    if (entry.then == Then::kRefuse) {
-      mistakes->add(values.given(entry.option), std::move(line));
-    } else {
-      told->push_back(std::move(line));
-    }
+    const char* const support =
+        entry.partly ? " is only partly supported: " : " is not supported by this release: ";
+    lines->push_back("--" + std::string(entry.option) + support + std::string(entry.because));
   }
   for (const GateNotEffective& entry : kGatesNotYetEffective) {
     if (gates.*entry.gate == FeatureGates().*entry.gate) continue;
@@ -74,8 +63,8 @@ void find_not_effective(const config::Schema& schema, const OptionValues& values
     const auto gate = std::find_if(table.begin(), table.end(), [&](const FeatureGate& candidate) {
       return candidate.field == entry.gate;
     });
-    told->push_back("feature gate " + std::string(gate->name) +
-                    " is not supported by this release: " + std::string(entry.because));
+    lines->push_back("feature gate " + std::string(gate->name) +
+                     " is not supported by this release: " + std::string(entry.because));
   }
 }
 

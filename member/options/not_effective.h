@@ -1,8 +1,4 @@
-// What the command line takes and this release does not do: the one list of it.
-//
-// Whoever makes an option work takes its line out. A line counts when the option is given with a
-// value other than its default; then either the start-up log says so, or, where a member that
-// ignores it would do harm (join the wrong cluster, trust the wrong token), it does not start.
+// The options and feature gates of etcd that the member accepts but does not implement.
 #pragma once
 
 #include <span>
@@ -11,24 +7,20 @@
 #include <vector>
 
 #include "common/config/config.h"
-#include "common/config/mistakes.h"
 #include "member/options/feature_gates.h"
 
 namespace gatehouse::member {
 
 struct NotEffective {
-  std::string_view option;        // its name in 3.7
-  std::string_view value_prefix;  // "": any value but the default
-  enum class Then : uint8_t { kTell, kTellOfPart, kRefuse } then;
+  std::string_view option;  // its name in etcd 3.7
   std::string_view because;
+  bool partly = false;  // it has some effect
 };
 std::span<const NotEffective> not_yet_effective();
 
-// Appends "--enable-pprof: <because>" to `told` for each such option or feature gate that is set, or
-// to `mistakes` if it must be refused.
+// Appends a line for the log about each such option or feature gate that differs from its default.
 class OptionValues;
 void find_not_effective(const config::Schema& schema, const OptionValues& values,
-                        const FeatureGates& gates, std::vector<std::string>* told,
-                        config::Mistakes* mistakes);
+                        const FeatureGates& gates, std::vector<std::string>* lines);
 
 }  // namespace gatehouse::member

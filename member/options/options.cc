@@ -29,7 +29,7 @@ Options translate(const config::Schema& schema, const Settings& settings,
                            translate_storage, translate_requests, translate_security}) {
     part(values, &options, mistakes);
   }
-  find_not_effective(schema, values, options.gates, &options.not_effective, mistakes);
+  find_not_effective(schema, values, options.gates, &options.not_effective);
   options.effective = settings.effective();
   return options;
 }

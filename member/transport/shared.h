@@ -39,6 +39,7 @@ struct Shared {
   const Identity& self() const { return options.self; }
   Peer* peer(raft::NodeId id) const;
   void add_history_claim(http::Headers& headers, raft::NodeId to) const;
+  // Records a sender that is not a peer yet, so that it can be answered by POST while it joins.
   void add_remote(raft::NodeId id, std::vector<std::string> urls);
 
   enum class Verdict : uint8_t { kTaken, kSenderRemoved, kNotForUs, kMalformed, kStopping };

@@ -133,10 +133,6 @@ void Transport::add_peer(raft::NodeId id, std::vector<std::string> urls) {
   shared_->peers.emplace(id, std::make_unique<Peer>(*shared_, id, std::move(urls)));
 }
 
-void Transport::add_remote(raft::NodeId id, std::vector<std::string> urls) {
-  shared_->add_remote(id, std::move(urls));
-}
-
 void Transport::remove_peer(raft::NodeId id) {
   const auto remote = shared_->remotes.find(id);
   if (remote != shared_->remotes.end()) {

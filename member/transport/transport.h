@@ -120,8 +120,6 @@ class Transport {
 
   // Adding again does nothing; an id that was a remote becomes a peer. `urls` are not empty.
   void add_peer(raft::NodeId id, std::vector<std::string> urls);
-  // A sender to answer by POST until it is added: etcd does so while a member joins.
-  void add_remote(raft::NodeId id, std::vector<std::string> urls);
   // Drops what waits for it. Unknown ids: nothing happens.
   void remove_peer(raft::NodeId id);
   void update_peer(raft::NodeId id, std::vector<std::string> urls);

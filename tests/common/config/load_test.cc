@@ -72,7 +72,7 @@ TEST_F(Load, FlagBeatsEnvironmentBeatsFile) {
   EXPECT_EQ(s.source("int"), Source::kEnvironment);
   EXPECT_EQ(s.uint64("uint"), 1U);
   EXPECT_EQ(s.source("uint"), Source::kFile);
-  EXPECT_EQ(source_name(s.source("uint32")), "default");
+  EXPECT_EQ(s.source("uint32"), Source::kDefault);
 }
 
 TEST_F(Load, AValueEqualToTheDefaultIsStillSet) {
