@@ -25,6 +25,7 @@ class Fault:
     paths: tuple[str, ...] = PATHS  # on which it is tested
     unharmed: tuple[str, ...] = PATHS  # paths on which answers in flight must succeed
     failing_over: tuple[str, ...] = ()  # paths on which calls must end, and watches continue, before recover()
+    delays_writes = False  # on every path, a write or transaction in flight waits for recover() and then succeeds
     proxy_flags: tuple[str, ...] = ()
     moves_leader = False
     orderly = True  # a server that ends a watch stream sends progress first
@@ -88,6 +89,7 @@ class MemberPaused(Fault):
     orderly = False
     unharmed = ("direct",)
     failing_over = tuple(PROXY_FLAGS)
+    delays_writes = True
     moves_leader = True
     spares_waiting_calls = False
 

@@ -81,8 +81,11 @@ class LargeAnswer(Scenario):
     def check(self, answer):
         self.large.check(answer)
 
+    def is_delayed(self):
+        return self.fault.delays_writes
+
     def must_succeed(self):
-        return self.path in self.fault.unharmed
+        return self.path in self.fault.unharmed or self.is_delayed()
 
     def begin(self):
         self.relay.hold_after(GATE_BYTES)
@@ -90,7 +93,7 @@ class LargeAnswer(Scenario):
         self.pending.continues_until(lambda: self.relay.held, "the beginning of the answer")
 
     def during_fault(self):
-        if self.path in self.fault.failing_over:
+        if self.path in self.fault.failing_over and not self.is_delayed():
             self.outcome(self.pending, self.must_succeed())
 
     def verify(self):
@@ -107,6 +110,9 @@ class List(LargeAnswer):
     def request(self):
         # The limits differ because a proxy may buffer one answer for identical requests.
         return self.call("list", prefix=self.large.prefix, limit=len(self.large.keys) + LANGUAGES.index(self.driver.language))
+
+    def is_delayed(self):
+        return False
 
     def must_succeed(self):
         return super().must_succeed() or (self.path == "mirrored" and self.fault.spares_mirrors)
