@@ -6,6 +6,8 @@ Accept a difference only if it corrects a wrong result or if no user can depend 
 from tests.compatibility.differences import Accepted
 
 REQUEST_LIMIT = "The proxy refused requests that its members may accept. Up to 10 MiB, a request now gets the member's answer."
+REMOVED_SERVICE = ("A proxy no longer searches for the markers of services that were removed while it was not running. Such an instance "
+                   "is kept only while its server responds, and for at most its declared time.")
 
 FLAGS: list[Accepted] = [
     Accepted("Proxy --max-send-bytes", r"10MiB", REQUEST_LIMIT),
@@ -18,4 +20,16 @@ END_TO_END: list[Accepted] = [
     Accepted("strangers/test_each_limit_has_a_name_a_line_and_a_count", r"4 << 20.*400 != 429", REQUEST_LIMIT),
     Accepted("references/test_pages_are_current", r"in daemon_flags.*not enough values to unpack",
              "The help now begins with examples, which the previous generator of the manual cannot parse."),
+    Accepted("references/test_scraped_metrics_have_the_documented_types_and_labels", r"None != \('gauge', set\(\)\)",
+             "The previous manual does not list the new gauge gatehouse_proxy_mirrors_watched."),
+    Accepted("openapi/test_only_small_values_are_numbers", r"first set but not the second:\n'min-healthy'\s*$",
+             "A drain has the new parameter min-healthy."),
+    Accepted("in_place/test_check_config", r"missing port; use host:port", "The error is followed by advice."),
+    Accepted("stolen_host/test_stolen_host_under_load", r"waited 60 s for healthy-cluster",
+             "doctor, whose exit code is unchanged, has a new note for the service that this test leaves without a healthy instance."),
+    Accepted("host_trouble/test_in_dns_and_templates", r'"the expiry"\).*0 != 1',
+             "The test's server never accepts its connections, like a hung process. Such an instance wrongly stayed in DNS."),
+    *(Accepted(f"host_trouble/{test}", r"for the marker to be deleted", REMOVED_SERVICE) for test in (
+        "test_a_service_that_was_removed_during_a_crash_is_not_kept", "test_the_only_service_was_removed_during_a_crash",
+        "test_the_only_service_was_removed_from_the_configuration_file")),
 ]

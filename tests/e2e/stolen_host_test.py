@@ -101,6 +101,9 @@ class Procedures(SetupCase):
         self.assertIn("drained", self.sh(f"{shell}{service} drain web; {service} drain --host; {service} list --cluster --state all"))
         self.sh(f"{shell}{service} resume --host; {service} resume web; {service} add worker --port 81 --check ttl:1h")
         self.sh(f"{shell}{service} pass worker\n" + self.block("reference/services.md", "TTL checks").replace("http:", "https:").replace("curl", "tlscurl -f"))
+        self.assertIn("no registered instance: worker.cluster.local", wait_for(
+            lambda: self.sh("cluster/ctl doctor | grep services", None), "doctor to note the failed check"))
+        self.sh(f"{shell}{service} remove worker")
         for path in ("ui", "ui/members", "cluster/services", "debug/services", "debug/connections", "debug/declarations"):
             self.sh(f"{shell}tlscurl -f https://{FIRST}:23790/{path}")
         self.assertIn("not lost", self.sh(f"{shell}{service} forget $(hostname)", 1))
