@@ -92,9 +92,10 @@ class Mirror {
 
   // Whether it holds everything up to this revision of the cluster.
   bool has(int64_t revision) const { return verified() && store.revision() >= revision; }
-  // The same for its watchers. An automatic mirror's watch is as good as a client's own.
+  // The same for its watchers, who get the events of a live watch without a proof of the history.
+  // That proof may never come: a watch outlives "auth enable", but the verifier is then refused.
   bool has_events_up_to(int64_t revision) const {
-    return (verified() || (automatic() && condition().watched())) && store.revision() >= revision;
+    return (verified() || condition().watched()) && store.revision() >= revision;
   }
   // A write or a linearizable read has succeeded.
   void note_quorum(uint64_t now_ms);

@@ -350,6 +350,21 @@ TEST_F(HarmlessCache, AWatcherGetsProgressAfterItsMirrorIsDenied) {
   EXPECT_EQ(etcd::header_revision(continuing.messages[1]), revision);
 }
 
+TEST_F(HarmlessCache, AProgressRequestHoldsNoEventsOfAMirrorThatCannotBeVerified) {
+  Recorder& continuing = watcher("/m/", "/m0");
+  ASSERT_EQ(proxy->metrics.mirror_watchers.value(), 1);
+  member.denies = true;
+  rig.sim.advance(3000);
+  proxy->mirrors.doubt();  // as after a connection to another member
+  const int64_t revision = member.put("/elsewhere", "v");
+  continuing.call->send(etcd::encode_progress());
+  rig.sim.advance(1000);
+  ASSERT_EQ(continuing.messages.size(), 2U);
+  EXPECT_EQ(etcd::header_revision(continuing.messages[1]), revision);
+  member.put("/m/k", "v");
+  EXPECT_EQ(round_trips(continuing, 3), 1U);
+}
+
 TEST_F(HarmlessCache, AQuietKeyGetsProgressNotificationsBesideABusyOne) {
   for (const std::string directory : {"/m/", "/w/"}) {
     for (int i = 0; i < 2; ++i) watcher(directory, prefix_end(directory));
