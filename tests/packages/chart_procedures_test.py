@@ -79,7 +79,12 @@ class Procedures(controllers.Case):
 
         self.shell(UNPACK_RELEASE)
         for values in ("image.tag=0.3.0-nonroot", "image.tag=stable,auth.shellImage=registry.example/busybox"):
-            self.assertEqual(pods("packaging/chart", values), pods("old/packaging/chart", values))
+            released = pods("old/packaging/chart", values)
+            # The one correction: released charts advertised a proxy that serves TLS without a scheme.
+            (url,) = (each for each in released["DaemonSet"]["spec"]["containers"][0]["env"]
+                      if each["name"] == "GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL")
+            url["value"] = "https://" + url["value"]
+            self.assertEqual(pods("packaging/chart", values), released)
         for values in ("image.tag=", f"image.tag={self.version}-nonroot", "image.tag=stable,auth.shellImage="):
             self.assertNotIn("initContainers", pods("packaging/chart", values)["Job"]["spec"])
 

@@ -18,7 +18,7 @@ spec:
             - {name: GATEHOUSE_PROXY_TRUSTED_CA_FILE, value: /etc/gatehouse/proxy/ca.crt}
             # The certificate names the Service, not the nodes.
             - name: NAMESPACE  # repeated because patched variables come first
-            - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "gatehouse-proxy.$(NAMESPACE).svc:23790"}
+            - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "https://gatehouse-proxy.$(NAMESPACE).svc:23790"}
           volumeMounts:
             - {name: proxy-tls, mountPath: /etc/gatehouse/proxy, readOnly: true}
       volumes:
