@@ -458,6 +458,8 @@ void Feed::on_part(std::string_view bytes, size_t remaining) {
   if (remaining == 0) {
     const FeedResponse response = applier_->response();
     applier_.reset();
+    // The feed does not ask for fragments, and must not publish a part of a revision.
+    if (response.fragment) return reload(/*replaced=*/false);
     take_response(response);
   }
   if (watch_call_) watch_call_->want_message();

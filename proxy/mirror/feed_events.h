@@ -32,7 +32,7 @@ class EventApplier {
         reader_(size, [this](const etcd::EventView& event) { return apply(event); }) {}
 
   // False if the message is malformed.
-  bool feed(std::string_view part) { return reader_.feed(part) && !reader_.summary().fragment; }
+  bool feed(std::string_view part) { return reader_.feed(part); }
   bool has_events() const { return reader_.summary().events > 0; }
   FeedResponse response() const { return {reader_.summary(), applied_, last_applied_}; }
 
