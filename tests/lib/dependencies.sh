@@ -11,7 +11,7 @@ require_declared() {
 
 test_packages=(
   python3 python3-yaml openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
-  libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git procps groff-base strace systemd zstd
+  libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git jq procps groff-base strace systemd zstd
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
 optional_test_packages=(python3-grpcio python3-etcd3 python3-pip)
