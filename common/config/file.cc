@@ -138,7 +138,13 @@ class Reader {
     content_.mistakes.push_back({option, place(node, key) + ": " + what});
   }
 
-  UnknownKey unknown_key(const YAML::Node& name, const std::string& key) const {
+  // Built on first use, because every item of a list has a reader, and only misspellings need it.
+  const std::vector<std::string>& known() {
+    if (known_keys_.empty()) known_keys_ = known_keys(schema_);
+    return known_keys_;
+  }
+
+  UnknownKey unknown_key(const YAML::Node& name, const std::string& key) {
     UnknownKey unknown{.place = place(name, key)};
     if (name.Scalar().starts_with(kNoBreakSpace)) {
       unknown.place += " (indented with no-break spaces)";
@@ -148,7 +154,7 @@ class Reader {
     if (content_.unknown.size() >= kMaxSuggestions) return unknown;
     const auto flag = std::ranges::find(schema_.options, key, &Option::name);
     if (flag == schema_.options.end()) {
-      unknown.nearest = nearest_name(key, known_keys_);
+      unknown.nearest = nearest_name(key, known());
     } else {
       unknown.nearest = file_key(*flag);  // in a section
       unknown.is_flag = unknown.nearest.empty();
@@ -173,7 +179,7 @@ class Reader {
       // If a file has both spellings, the one with underscores stays unknown.
       const bool respelled = hyphenated != key && !schema_.etcd_file_rules &&
                              !written.contains(hyphenated) &&
-                             std::ranges::count(known_keys_, hyphenated) > 0;
+                             std::ranges::count(known(), hyphenated) > 0;
       if (respelled) key = hyphenated;
       const size_t earlier_mistakes = content_.mistakes.size();
       if (seen.insert(key).second) {
@@ -320,7 +326,7 @@ class Reader {
   const Schema& schema_;
   const std::string name_;
   const std::string prefix_;
-  const std::vector<std::string> known_keys_ = known_keys(schema_);
+  std::vector<std::string> known_keys_;  // see known()
   std::string_view text_;  // empty for an item, whose unknown keys are always errors
   FileContent content_;
 };
