@@ -96,6 +96,7 @@ class FakeMember {
   int64_t compacted = 0;  // only reads notice it
   std::string version = "3.7.1";
   bool denies = false;
+  bool fragments = false;  // marks every response with events as incomplete
   std::function<Status(const rpc::Metadata&, const mirror::KeyRange&)> authorize =
       [](const rpc::Metadata&, const mirror::KeyRange&) { return Status(); };
   rpc::Metadata watch_metadata;  // the initial metadata of new streams
@@ -296,6 +297,7 @@ class FakeMember {
           watcher.idle = false;
         }
         watcher.next = std::max(watcher.next, member_.revision + 1);
+        answer.set_fragment(member_.fragments);
         if (answer.events_size() > 0) send(answer);
       }
     }

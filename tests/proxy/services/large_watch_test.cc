@@ -66,6 +66,17 @@ TEST_F(LargeWatch, AMirrorsResponsesWaitForAMembers) {
   EXPECT_EQ(client->told(), "7@2 300@3 7@4 8@5 ");
 }
 
+TEST_F(LargeWatch, AMirrorReloadsInsteadOfPublishingAFragment) {
+  const int lists = member.reads;
+  member.fragments = true;
+  put("/mirrored", 1);
+  member.fragments = false;
+  EXPECT_EQ(client->told(), "");
+  rig.sim.advance(60'000);
+  EXPECT_GT(member.reads, lists);
+  EXPECT_EQ(proxy->read("/mirrored").response.count(), 1);
+}
+
 TEST_F(LargeWatch, ResumesAfterACompleteResponse) {
   put("/forwarded", kBytes);
   disconnect();
