@@ -199,6 +199,7 @@ agent::AgentOptions agent_options(const Options& options) {
                            std::filesystem::absolute(options.data_dir, ignored), ignored),
                        .always_observe = !options.services_dir.empty() || options.dns_address,
                        .tracks_lost_hosts = options.services_track_lost_hosts,
+                       .has_files = service_sources(options).any(),
                        .group = options.services_group,
                        .metrics_address = metrics_address_of(options)},
           .host_address = options.services_address,

@@ -59,12 +59,14 @@ void Agent::declare(const Declared& declared) {
   problems_ = declared.rejected;
   problems_.insert(problems_.end(), declared.warnings.begin(), declared.warnings.end());
   registers_ = !declared.services.empty() || !options_.services.group.empty();
-  if (address_.empty() && !host_address_ && (registers_ || !declared.templates.empty())) {
+  if (address_.empty() && !host_address_ &&
+      (registers_ || !declared.templates.empty() || options_.services.has_files)) {
     host_address_.emplace(
         loop_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
   if (registers_ && !tick_timer_.armed()) tick();
+  services_->set_removed(declared.removed);
   services_->declare(declared.services, declared.drained);
   if (std::exchange(seen_resumes_, declared.resumes) != declared.resumes) services_->verify();
   if (!templates_ && !declared.templates.empty()) {

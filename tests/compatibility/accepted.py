@@ -6,8 +6,6 @@ Accept a difference only if it corrects a wrong result or if no user can depend 
 from tests.compatibility.differences import Accepted
 
 REQUEST_LIMIT = "The proxy refused requests that its members may accept. Up to 10 MiB, a request now gets the member's answer."
-REMOVED_SERVICE = ("A proxy no longer searches for the markers of services that were removed while it was not running. Such an instance "
-                   "is kept only while its server responds, and for at most its declared time.")
 
 FLAGS: list[Accepted] = [
     Accepted("Proxy --max-send-bytes", r"10MiB", REQUEST_LIMIT),
@@ -29,7 +27,4 @@ END_TO_END: list[Accepted] = [
              "doctor, whose exit code is unchanged, has a new note for the service that this test leaves without a healthy instance."),
     Accepted("host_trouble/test_in_dns_and_templates", r'"the expiry"\).*0 != 1',
              "The test's server never accepts its connections, like a hung process. Such an instance wrongly stayed in DNS."),
-    *(Accepted(f"host_trouble/{test}", r"for the marker to be deleted", REMOVED_SERVICE) for test in (
-        "test_a_service_that_was_removed_during_a_crash_is_not_kept", "test_the_only_service_was_removed_during_a_crash",
-        "test_the_only_service_was_removed_from_the_configuration_file")),
 ]

@@ -110,17 +110,40 @@ class KeepIfLost(TroubleCase):
         self.assertEqual(self.service(after, "drain", "web")[0], 0)
         self.assertNotIn("#keep", self.admin("get --prefix /skydns-status/"))
 
-    def test_a_service_that_was_removed_during_a_crash_is_kept_only_while_it_responds(self):
-        application, port = self.application()
+    def test_a_service_that_was_removed_during_a_crash_is_not_kept(self):
         flags = (f"--data-dir={self.scratch()}", "--services-address=127.0.0.1")
-        reader = self.reader()
-        before = self.host([{"name": "web", "port": port, "check": "none", "keep-if-lost": "1h"}], *flags)
-        wait_for(lambda: self.addresses() == 1 and "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+        before = self.host([{"name": "web", "port": 80, "check": "none", "keep-if-lost": "1h"}], *flags)
+        wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
         before.kill()
         self.host(unchecked("db", instance="a"), *flags)
-        wait_for(lambda: self.total(reader, "kept_instances") == 1, "the expiry")
-        application.kill()
-        wait_for(lambda: self.addresses() == 0, "the service to leave")
+        wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
+
+    def test_the_only_service_was_removed_during_a_crash(self):
+        directory = self.scratch()
+        (directory / "web.yaml").write_text("services: [{name: web, port: 80, check: none, keep-if-lost: 1h}]")
+        # Without a host record, only the copy of the file shows the service.
+        host = self.proxy([self.member], f"--services-dir={directory}", f"--data-dir={self.scratch()}", "--services-retention=0")
+        wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+        host.kill()
+        (directory / "web.yaml").unlink()
+        host.start()
+        wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
+
+    def test_the_only_service_was_removed_from_the_configuration_file(self):
+        self.reader("--services-ttl=3s")  # it moves the record of a lost host
+        for lost in (False, True):
+            with self.subTest(lost=lost):
+                config = self.scratch() / "proxy.yaml"
+                config.write_text(f"services: [{{name: web, port: 80, check: none, keep-if-lost: 1h}}]\nservices-ttl: {3 if lost else 60}s")
+                host = self.proxy([self.member], f"--config-file={config}")
+                wait_for(lambda: "#keep" in self.admin("get --prefix /skydns-status/"), "the marker")
+                host.kill()
+                if lost:
+                    wait_for(lambda: self.admin("get --prefix /skydns-hosts/lost/"), "the loss to be recorded")
+                config.write_text("services: []")
+                host.start()
+                wait_for(lambda: self.admin("get --prefix /skydns-status/") == "", "the marker to be deleted")
+                host.stop()
 
 
 class OneHost(TroubleCase):

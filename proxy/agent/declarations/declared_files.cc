@@ -162,6 +162,10 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
   std::vector<std::string> paths = scan();
   for (const std::string& name : last_valid_.names()) {
     const std::string path = (std::filesystem::path(sources_.directory) / name).string();
+    const DeclaredFile former = last_valid(path);
+    for (const DeclaredFile::Entry& entry : former.entries) {
+      if (entry.service.keep_s != 0) removed_.push_back(entry.service);
+    }
     if (!directory_error_.empty()) paths.push_back(path);
     if (std::ranges::count(paths, path) == 0) last_valid_.remove(name);
   }
@@ -169,6 +173,9 @@ DeclaredFiles::DeclaredFiles(env::Executor& executor, Sources sources, log::Logg
     File& file = files_[path];
     file.seen = file_state(path);
     read(path, file);
+    for (const DeclaredFile::Entry& entry : file.content.entries) {
+      std::erase(removed_, entry.service);
+    }
   }
   report();
   if (sources_.any()) timer_.arm(kLookMs);
@@ -325,6 +332,7 @@ void DeclaredFiles::report() {
     all.declared.rejected.push_back(mistake);
     LOG_ERROR(logger_, "ignoring an invalid service entry", {"error", mistake});
   }
+  all.declared.removed = removed_;
   if (all.declared == reported_) return;
   reported_ = all.declared;
   on_change_(std::move(all.declared));

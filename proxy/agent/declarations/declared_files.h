@@ -46,6 +46,8 @@ struct Declared {
   std::vector<TemplateDeclaration> templates;
   // "<file>:<line>", by the id of a service or the destination of a template.
   std::map<std::string, std::string> places;
+  // Services with keep-if-lost that were removed or changed in the directory before the start.
+  std::vector<Declaration> removed;
   Drains drained;
   uint64_t resumes = 0;               // requests so far; each has the records verified
   std::vector<std::string> rejected;  // errors, each with its file and line
@@ -103,6 +105,7 @@ class DeclaredFiles {
   const LastValid last_valid_;
   std::string directory_error_;
   std::map<std::string, File> files_;  // by path
+  std::vector<Declaration> removed_;   // see Declared
   Declared reported_;
   // A change takes one scan to be noticed and another to be read.
   std::vector<std::function<void()>> after_next_scan_;

@@ -26,7 +26,10 @@ LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, 
       members_(members),
       survey_(executor, members, dialer, keys_,
               std::bind_front(&LocalServices::concerns_this_host, this),
-              [this] { reconcile_all(); }),
+              [this] {
+                reconcile_all();
+                if (alive_key_.empty()) publish_host();
+              }),
       records_(executor, members, options_.lease, metrics.registered, logger, &presence_,
                {std::bind_front(&LocalServices::on_taken, this),
                 std::bind_front(&LocalServices::on_written, this),
@@ -125,6 +128,7 @@ void LocalServices::audit(Read::Repeat least) {
 
 void LocalServices::reconcile_all() {
   if (!audit_timer_.armed() && !instances_.empty()) audit_timer_.arm(ttl_ms_);
+  clear_former_markers();
   for (auto& [key, instance] : instances_) reconcile(instance);
 }
 
@@ -239,7 +243,8 @@ bool LocalServices::has_marker(const std::string& key) const {
 
 bool LocalServices::concerns_this_host(const Finding& found) const {
   const auto leads_to = [&](const auto& each) { return each.second.host == found.record.host; };
-  return records_.is_own_lease(found.lease) || std::ranges::any_of(instances_, leads_to);
+  return records_.is_own_lease(found.lease) || former_.contains(directory_of(found.key)) ||
+         std::ranges::any_of(instances_, leads_to);
 }
 
 void LocalServices::on_taken(const std::string& key, const std::string& value, bool lingering) {
@@ -290,16 +295,20 @@ void LocalServices::publish_host() {
   // Each change rewrites the whole record. This bounds what a script that adds 1,000 services
   // costs.
   constexpr size_t kHostBytesPerMs = 32;
-  if (retired_ || options_.retention_s == 0 || host_address_.empty()) return;
+  if (retired_ || !has_declarations_ || options_.retention_s == 0 || host_address_.empty()) return;
   const uint64_t now = executor_.now_ms();
   if (now < host_due_ms_) return host_timer_.arm(host_due_ms_ - now);
-  std::string key;
-  if (!instances_.empty() || (has_declarations_ && !options_.group.empty())) {
-    // Cloned hosts can have the same name, and must not overwrite each other's records.
-    const uint32_t suffix =
-        codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' + options_.installation);
-    key = keys_.alive() + id_prefix(options_.group) + host_label(options_.host_name) + '@' +
-          std::to_string(suffix);
+  // Cloned hosts can have the same name, and must not overwrite each other's records.
+  const uint32_t suffix =
+      codec::crc32c(options_.host_name + ' ' + host_address_ + ' ' + options_.installation);
+  const std::string id =
+      id_prefix(options_.group) + host_label(options_.host_name) + '@' + std::to_string(suffix);
+  const bool registers = !instances_.empty() || !options_.group.empty();
+  // After an upgrade, the previous process's markers are on the adopted leases.
+  const bool first = alive_key_.empty() && !records_.written(keys_.alive() + id);
+  if (first && (registers || options_.has_files) && !read_former_host(id)) return;
+  const std::string key = registers ? keys_.alive() + id : "";
+  if (registers) {
     records_.set(key, presence_.set(host_record()));
     host_due_ms_ = now + presence_.bytes() / kHostBytesPerMs;
     observe_hosts();
@@ -361,8 +370,9 @@ bool LocalServices::may_be_registered(const LocalInstance& instance) const {
     return records_.written(key) || has_marker(key);
   };
   const auto is_clearing = [](const auto& each) { return each.second.has_inherited(); };
-  return !instance.surveyed || std::ranges::any_of(instance.used_keys, is_written) ||
-         records_.has_inherited() || std::ranges::any_of(markers_, is_clearing);
+  return !instance.surveyed || !former_.empty() ||
+         std::ranges::any_of(instance.used_keys, is_written) || records_.has_inherited() ||
+         std::ranges::any_of(markers_, is_clearing);
 }
 
 void LocalServices::describe(debug::Part& part) const {

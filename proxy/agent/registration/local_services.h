@@ -13,6 +13,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "common/debug/part.h"
@@ -37,6 +38,7 @@ class LocalServices {
     std::string installation;     // distinguishes the proxies of one host, and survives restarts
     bool always_observe = false;  // look for lost hosts even while no service is declared
     bool tracks_lost_hosts = true;
+    bool has_files = false;  // which may have declared services to an earlier process
     std::string group;
     std::optional<net::Address> metrics_address;  // as it is bound
   };
@@ -48,6 +50,11 @@ class LocalServices {
 
   // Replaces all declarations. An unchanged service keeps its checks and their results.
   void declare(std::vector<Declaration> services, Drains drained = {});
+  // The services that were removed from the files while no process was running. Their markers are
+  // deleted. It has no effect after the first declare().
+  void set_removed(const std::vector<Declaration>& services) {
+    if (!has_declarations_) removed_ = services;
+  }
   // Where others reach this host. Until then, only services with their own address are registered.
   void set_host_address(const std::string& address);
   // For the host's record.
@@ -98,6 +105,10 @@ class LocalServices {
   void put_status(const LocalInstance& instance, const std::string& key);
   bool may_be_registered(const LocalInstance& instance) const;
 
+  // False until the members have answered. The previous host record must not be replaced before.
+  bool read_former_host(const std::string& id);
+  void clear_former_markers();
+
   void publish_host();
   etcd::HostRecord host_record() const;
   void observe_hosts();
@@ -114,6 +125,9 @@ class LocalServices {
   std::string host_address_;                        // "": not known yet
   Drains drained_;
   Verdicts inherited_;
+  std::vector<Declaration> removed_;  // until this host's address is known
+  // The addresses of former instances whose markers are still unread, by key or directory.
+  std::map<std::string, std::set<std::string>> former_;
   bool has_declarations_ = false;  // declare() has been called
   bool retired_ = false;           // by withdraw() or hand_over()
 

@@ -168,7 +168,8 @@ class FakeCluster {
     }
     const auto& operations = response.succeeded() ? request.success() : request.failure();
     for (const auto& operation : operations) {
-      if (operation.has_request_put() && !leases_.contains(operation.request_put().lease())) {
+      const int64_t lease = operation.request_put().lease();
+      if (lease != 0 && !leases_.contains(lease)) {
         return not_found("etcdserver: requested lease not found");
       }
     }

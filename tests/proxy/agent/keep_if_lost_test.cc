@@ -96,8 +96,9 @@ class KeepIfLost : public ::testing::Test {
   }
   void start_process() {
     host_.emplace(sim_, host_link_, *dialer_, commands_,
-                  LocalServices::Options{.prefix = "/skydns", .domain = "cluster.local"}, metrics_,
-                  log::Logger());
+                  LocalServices::Options{
+                      .prefix = "/skydns", .domain = "cluster.local", .retention_s = retention_s_},
+                  metrics_, log::Logger());
     host_->set_host_address("10.0.0.1");
   }
   void start_host(const std::string& inherited = "") {
@@ -190,6 +191,7 @@ class KeepIfLost : public ::testing::Test {
   kept::Host kept_host_{sim_, reader_link_, *dialer_, "/skydns", registry_, log::Logger()};
   Declaration web_;
   bool drained_ = false;
+  int64_t retention_s_ = 0;  // of the next process
   bool uses_name_ = true;
   int probes_ = 0;
   mirror::Tree mirror_;
@@ -384,7 +386,58 @@ TEST_F(KeepIfLost, ADrainedHolderKeepsItsNameAndStaysListed) {
   EXPECT_NE(cluster_.keys()[kKey].find("10.0.0.1"), std::string::npos);
 }
 
-TEST_F(KeepIfLost, AServiceThatWasRemovedDuringACrashStaysNoLongerThanItsTime) {
+TEST_F(KeepIfLost, ARemovalFromTheFilesDuringACrashHolds) {
+  expect_late_reader_to_drop([this] {
+    start_process();
+    web_.instance = "b";  // the host has another name now
+    host_->set_removed({web_});
+    host_->declare({}, {});
+  });
+}
+
+TEST_F(KeepIfLost, ARemovalDuringACrashHoldsIfTheMembersAnswerLate) {
+  retention_s_ = 3600;
+  start_host();
+  pass(1000);
+  expect_late_reader_to_drop([this] {
+    host_link_.cut = true;
+    web_.name = "db";
+    start_host();
+    sim_.advance(2500);
+    host_link_.cut = false;
+    sim_.advance(2000);
+  });
+}
+
+TEST_F(KeepIfLost, AFormerHostRecordDoesNotEndAServiceThatIsStillDeclared) {
+  retention_s_ = 3600;
+  start_host();
+  pass(1000);
+  set_port(81, false);  // so that the new process has no verdict yet
+  start_host();
+  pass(500);
+  host_.reset();
+  EXPECT_EQ(pass(2 * kTtlMs), 2 * kTtlMs);
+  EXPECT_FALSE(registered());
+}
+
+TEST_F(KeepIfLost, AFormerHostRecordDoesNotEndTheInstanceThatHasTakenTheName) {
+  const std::string marker = "/skydns-status/local/cluster/web/a#keep";
+  retention_s_ = 3600;
+  start_host();
+  pass(1000);
+  host_.reset();
+  set_port(80, false);
+  const auto clone = start_clone();
+  pass(5 * kTtlMs);
+  ASSERT_NE(cluster_.keys()[marker].find("10.0.0.2"), std::string::npos);
+  web_.name = "db";
+  start_host();
+  pass(1000);
+  EXPECT_TRUE(cluster_.keys().contains(marker));
+}
+
+TEST_F(KeepIfLost, AServiceThatNothingListsStaysNoLongerThanItsTime) {
   start_process();
   host_->declare({}, {});
   pass(kTtlMs + kKeepMs);
