@@ -110,6 +110,16 @@ class KeepIfLost(TroubleCase):
         self.assertEqual(self.service(after, "drain", "web")[0], 0)
         self.assertNotIn("#keep", self.admin("get --prefix /skydns-status/"))
 
+    def test_a_drain_succeeds_with_a_role_that_allows_no_markers(self):
+        self.enable_auth()
+        names = ("api", "db", "web")
+        host = self.agent([{**each, "keep-if-lost": "1h"} for each in unchecked(*names, instance="a")], "--user=host:pw")
+        wait_for(lambda: self.admin("get --prefix /skydns/ --keys-only").count("/skydns/") == len(names), "the records")
+        for name in names:
+            code, _, error = self.service(host, "drain", name)
+            self.assertEqual(code, 0, error)
+        self.assertEqual(self.admin("get --prefix /skydns/"), "")
+
     def test_a_service_that_was_removed_during_a_crash_is_not_kept(self):
         flags = (f"--data-dir={self.scratch()}", "--services-address=127.0.0.1")
         before = self.host([{"name": "web", "port": 80, "check": "none", "keep-if-lost": "1h"}], *flags)

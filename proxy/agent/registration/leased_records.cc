@@ -46,7 +46,7 @@ LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
       hooks_(std::move(hooks)),
       // Three attempts to renew a lease fit into what is left of it.
       caller_(executor, members, std::clamp<uint64_t>(ttl_ms() / 5, 1000, 5000)),
-      must_probe_(options.optional),
+      probe_at_ms_(options.optional ? std::optional<uint64_t>(0) : std::nullopt),
       timer_(executor, [this] {
         if (withdrawn_) return finish_withdrawal(unavailable("no answer in time"));
         step();
@@ -117,14 +117,17 @@ void LeasedRecords::step() {
     adopted_until_ms_ = UINT64_MAX;
     for (auto& [key, known] : records_.known) known.adopted = false;
   }
-  if (auto write = next_write(records_, deletes_first_)) return send(*std::move(write));
+  // Deletions need no lease. A drain waits for them, so they do not wait for a permission to write.
+  const bool deletes_first = deletes_first_ || (records_.lease == 0 && probe_at_ms_);
+  if (auto write = next_write(records_, deletes_first)) return send(*std::move(write));
   records_.delete_alone = false;
   if (records_.lease != 0) {
     if (audit()) return;
     verifying_ = false;
     timer_.arm(std::min(renew_at_ms_, adopted_until_ms_) - now);
   } else if (!records_.wanted.empty()) {
-    must_probe_ ? probe_permission() : grant();
+    if (!probe_at_ms_) return grant();
+    now < *probe_at_ms_ ? timer_.arm(*probe_at_ms_ - now) : probe_permission();
   }
 }
 
@@ -133,7 +136,7 @@ void LeasedRecords::probe_permission() {
   client::then_get(request, records_.wanted.begin()->first);
   caller_.call(client::kTxn, request, [this](const Status& status, const auto&) {
     if (!status.ok()) return on_failure("the records were not read", status);
-    must_probe_ = false;
+    probe_at_ms_.reset();
     step();
   });
 }
@@ -472,9 +475,8 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
     refusal_ = why.message();
     // A read-only role passes the probe, so its attempts to write back off.
     constexpr int kMaxDoublings = 6;
-    const int doublings = must_probe_ ? 0 : std::min(denied_writes_++, kMaxDoublings);
-    must_probe_ = true;
-    retry_at_ms_ = executor_.now_ms() + (ttl_ms() << doublings);
+    const int doublings = probe_at_ms_ ? 0 : std::min(denied_writes_++, kMaxDoublings);
+    probe_at_ms_ = executor_.now_ms() + (ttl_ms() << doublings);
     forget_lease();
     return step();
   }

@@ -159,7 +159,7 @@ class LeasedRecords {
   int64_t granted_ttl_s_ = 0;            // 0: unknown
   std::string refusal_;                  // why the members deny our calls; empty if they do not
   std::string failure_;                  // the last error, until a write or an audit succeeds
-  bool must_probe_;                      // optional records: no read has shown permission yet
+  std::optional<uint64_t> probe_at_ms_;  // optional records, until a read has shown permission
   int denied_writes_ = 0;                // consecutive
   int64_t previous_lease_ = 0;
   bool deletes_first_ = false;

@@ -101,6 +101,18 @@ TEST_F(LeasedRecordsTest, AnEmptyLeaseOfStatusRecordsIsNotRenewed) {
   }
 }
 
+TEST_F(LeasedRecordsTest, ALeftoverIsTriedOnceWhileDeniedWritesBackOff) {
+  LeasedRecords markers(sim_, cluster_.target, {.optional = true}, metrics::Gauge(), log_.logger());
+  cluster_.read_only = true;
+  markers.set("web", "1");
+  sim_.run_until_idle();
+  const int writes = cluster_.writes;
+  markers.erase_inherited("db", "2");
+  sim_.run_until_idle();
+  EXPECT_FALSE(markers.has_inherited());
+  EXPECT_EQ(cluster_.writes, writes + 1);
+}
+
 TEST_F(LeasedRecordsTest, AreAdoptedWithTheirLease) {
   start();
   for (const char* key : {"erased", "kept", "undeclared"}) set(key, "1");
