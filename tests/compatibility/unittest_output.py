@@ -16,7 +16,7 @@ def failures(script: str, code: int, output: str) -> list[Difference]:
     A script that broke off is a difference too.
     """
     failed = FAILURE.findall(output)
-    found = [Difference(f"{script}/{test}", traceback) for test, heading, traceback in failed if ETCD_ONLY not in heading]
+    found = [Difference(f"{script}/{test}", heading + traceback) for test, heading, traceback in failed if ETCD_ONLY not in heading]
     summary = re.search(r"^Ran [1-9]\d* tests? in .*\n\n((?:OK|FAILED).*)", output, re.MULTILINE)
     counted = sum(map(int, re.findall(r"(?:\(|, )(?:failures|errors)=(\d+)", summary[1]))) if summary else None
     if counted != len(failed) or code != (1 if failed else 0):
