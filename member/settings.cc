@@ -98,6 +98,7 @@ WorkerOptions worker_options(const Options& options) {
   out.gateway.max_body_bytes = out.server.max_receive_bytes / 3 * 4 + 64 * 1024;
   out.access.hosts = options.host_whitelist;
   out.access.origins = options.cors;
+  for (const Url& url : options.advertise_client_urls) out.access.own_hosts.push_back(url.host);
   out.access.client_cert_auth = options.client_cert_auth;
   out.limits.bcrypt_cost = options.bcrypt_cost;
   out.callers.certificates = options.client_cert_auth;

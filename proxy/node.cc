@@ -1,6 +1,7 @@
 #include "proxy/node.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -113,6 +114,9 @@ Status Node::load() {
   process_.catalog.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
                            logger_);
   process_.browsers = options_.browsers;
+  for (const Options::Route& route : options_.routes) {
+    std::ranges::copy(route.hosts, std::back_inserter(process_.browsers.own_hosts));
+  }
   if (options_.client_limits.any()) {
     process_.client_limits.emplace(options_.client_limits, process_.registry, logger_);
   }

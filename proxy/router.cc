@@ -181,18 +181,21 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
       !process_.client_limits->admit_request(stream.peer(), loop_.now_us())) {
     return refuse_in_excess(stream);
   }
+  // Browsers do not speak HTTP/2 without TLS, but a page can make a gRPC call over HTTP/1.1.
+  if (!entrance.admin && (!grpc || stream.http_major() == 1)) {
+    if (const auto refusal = process_.browsers.refuse_host(stream)) {
+      return web::answer_now(stream, *refusal, web::Cors::none());
+    }
+  }
   Route* const route = route_for(head, entrance);
   if (grpc) {
     if (route == nullptr) return refuse_host(stream, grpc);
     return as_caller(stream, route, [&](auto& request) { return route->start_call(request); });
   }
-  if (const auto refusal = entrance.admin ? std::nullopt : process_.browsers.refuse_host(stream)) {
-    return web::answer_now(stream, *refusal, web::Cors::none());
-  }
-  if (head.method == "OPTIONS") return web::answer_now(stream, {.content_type = ""});
   if (const auto refusal = process_.browsers.refuse_origin(head)) {
     return web::answer_now(stream, *refusal, web::Cors::none());
   }
+  if (head.method == "OPTIONS") return web::answer_now(stream, {.content_type = ""});
   if (const auto clean = web::redirect_to_clean_path(head)) return web::answer_now(stream, *clean);
   const auto serve = [&](http::ServerStream& request) {
     if (served && (route != nullptr || row->options.without_cluster)) {

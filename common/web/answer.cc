@@ -151,6 +151,15 @@ class DropBody final : public http::StreamHandler {
 
 }  // namespace
 
+bool lists_origin(const std::vector<std::string>& origins, std::string_view origin) {
+  return std::ranges::any_of(origins, [&](std::string_view listed) {
+    if (listed.ends_with('/')) listed.remove_suffix(1);
+    if (ascii::equals_ignoring_case(listed, origin)) return listed != "*";
+    const std::string_view port = origin.starts_with("https:") ? ":443" : ":80";
+    return ascii::equals_ignoring_case(listed, std::string(origin).append(port));
+  });
+}
+
 Cors::Cors(std::vector<std::string> origins)
     : origins_(std::move(origins)),
       any_(std::find(origins_.begin(), origins_.end(), "*") != origins_.end()) {}
@@ -166,11 +175,9 @@ const Cors& Cors::none() {
 }
 
 void Cors::add_to(http::Headers& headers, const http::RequestHead& request) const {
-  std::string_view origin = "*";
-  if (!any_) {
-    origin = request.headers.get("origin").value_or("");
-    if (std::find(origins_.begin(), origins_.end(), origin) == origins_.end()) return;
-  }
+  // A browser could hand a cached response to a page whose own request would be refused.
+  const std::optional<std::string_view> origin = request.headers.get("origin");
+  if (!origin || !(any_ || lists_origin(origins_, *origin))) return;
   // The list is etcd's, unless a preflight asks for a conditional request or a resumed stream.
   const std::string_view asked =
       request.method == "OPTIONS"
@@ -184,7 +191,7 @@ void Cors::add_to(http::Headers& headers, const http::RequestHead& request) cons
   }
   headers.add("access-control-allow-headers", allowed);
   headers.add("access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE");
-  headers.add("access-control-allow-origin", origin);
+  headers.add("access-control-allow-origin", any_ ? "*" : *origin);
 }
 
 void send(http::ServerStream& stream, const Answer& answer, const Cors& cors) {

@@ -21,15 +21,19 @@ struct Answer {
   http::Headers headers;  // further ones
 };
 
-// Which origins' scripts may read answers: Access-Control-*, sent with every answer, errors
-// included.
+// Whether a list from --cors names the origin that a browser has sent. Case, a trailing slash and
+// the scheme's default port make no difference. "*" names none.
+bool lists_origin(const std::vector<std::string>& origins, std::string_view origin);
+
+// Which origins' scripts may read answers: Access-Control-*, sent with every answer to a request
+// that has an Origin, errors included.
 //
 // Immutable: one for all loops.
 class Cors {
  public:
   // --cors: origins as browsers name them ("https://host:port"), or "*".
   explicit Cors(std::vector<std::string> origins);
-  // etcd's default, --cors=*.
+  // For requests that BrowserRules have admitted.
   static const Cors& any();
   // Scripts of other origins have no business with the answer.
   static const Cors& none();

@@ -1,6 +1,10 @@
 #include "common/web/browsers.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <string_view>
 
 #include "common/base/ascii.h"
@@ -13,10 +17,26 @@ bool lists(const std::vector<std::string>& list, std::string_view value) {
   return std::find(list.begin(), list.end(), value) != list.end();
 }
 
+bool is_loopback_peer(const std::string& address) {
+  return address.starts_with("127.") || address.starts_with("[::1]:");
+}
+
 // Unix sockets are of this host; a peer without an address is in memory.
 bool is_local(const std::string& address) {
-  return address.starts_with("127.") || address.starts_with("[::1]:") ||
-         address.starts_with("unix:") || address == "@" || address.empty();
+  return is_loopback_peer(address) || address.starts_with("unix:") || address == "@" ||
+         address.empty();
+}
+
+bool is_forwarded(const http::RequestHead& head) {
+  static constexpr std::array<std::string_view, 6> kHeaders = {
+      "forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"};
+  return std::ranges::any_of(kHeaders,
+                             [&](auto name) { return head.headers.get(name).has_value(); });
+}
+
+bool has_json_body(const http::RequestHead& head) {
+  const std::string_view type = head.headers.get("content-type").value_or("");
+  return ascii::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json");
 }
 
 bool is_named_so(std::string_view authority) {
@@ -42,50 +62,78 @@ bool names_other_origin(const http::RequestHead& head) {
   return origin && !is_own_origin(*origin, head);
 }
 
+bool is_own_host(const http::RequestHead& head, const std::vector<std::string>& own_hosts) {
+  const std::string_view host = host_of(head);
+  if (is_named_so(head.authority) || host.ends_with(".localhost")) return true;
+  const auto is_host = [&](std::string_view own) { return ascii::equals_ignoring_case(own, host); };
+  std::array<char, HOST_NAME_MAX + 1> machine = {};
+  gethostname(machine.data(), HOST_NAME_MAX);
+  return is_host(machine.data()) || std::ranges::any_of(own_hosts, is_host);
+}
+
+bool may_be_rebound(const http::ServerStream& stream, const std::vector<std::string>& own_hosts) {
+  const http::RequestHead& head = stream.request();
+  if (!is_loopback_peer(stream.peer().address)) return false;
+  if (!head.headers.get("origin") && !is_from_browser(head)) return false;
+  // Browsers send Fetch Metadata to a name only over TLS, which a local reverse proxy has ended.
+  if (head.headers.get("sec-fetch-site") && is_forwarded(head)) return false;
+  return !is_own_host(head, own_hosts);
+}
+
+bool is_for_other_origin(const http::RequestHead& head) {
+  if (!names_other_origin(head)) return false;
+  if (head.headers.get("sec-fetch-site")) {
+    // A link from another site shows the response only to the user.
+    return head.method != "GET" || head.headers.get("sec-fetch-mode") != "navigate";
+  }
+  // Without Fetch Metadata, the server's own page looks foreign behind a reverse proxy that
+  // rewrites the host. It posts JSON, for which a foreign page would have needed a preflight.
+  return head.method != "POST" || !has_json_body(head) || !is_forwarded(head);
+}
+
 }  // namespace
 
 bool may_be_forged(const http::RequestHead& head) {
-  if (head.method != "POST") return false;
-  const std::string_view type = head.headers.get("content-type").value_or("");
-  if (ascii::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json")) {
-    return false;
-  }
-  return names_other_origin(head);
+  return head.method == "POST" && !has_json_body(head) && names_other_origin(head);
+}
+
+bool is_from_browser(const http::RequestHead& head) {
+  const http::Headers& headers = head.headers;
+  if (headers.get("sec-fetch-site")) return true;
+  if (headers.get("user-agent").value_or("").starts_with("Mozilla/")) return true;
+  // Firefox lets a page replace the User-Agent. Node.js sends Accept-Language too, but with a
+  // Sec-Fetch-Mode, which a page cannot set.
+  return headers.get("accept-language") && !headers.get("sec-fetch-mode");
 }
 
 bool is_cross_origin(const http::RequestHead& head) {
-  // Some client libraries send an Origin too. Browsers without Fetch Metadata do not let a page
-  // replace the User-Agent, because a preflight does not allow that header.
-  const bool browser = head.headers.get("sec-fetch-site") ||
-                       head.headers.get("user-agent").value_or("").starts_with("Mozilla/");
-  return browser && names_other_origin(head);
+  // Some client libraries send an Origin too.
+  return is_from_browser(head) && names_other_origin(head);
 }
 
 bool is_from_this_host(const http::ServerStream& stream) {
-  for (const std::string_view name : {"origin", "forwarded", "via", "x-forwarded-for",
-                                      "x-forwarded-host", "x-forwarded-proto", "x-real-ip"}) {
-    if (stream.request().headers.get(name)) return false;
-  }
-  return is_local(stream.peer().address) && is_named_so(stream.request().authority);
+  const http::RequestHead& head = stream.request();
+  return !head.headers.get("origin") && !is_forwarded(head) && is_local(stream.peer().address) &&
+         is_named_so(head.authority);
 }
 
 std::optional<Answer> BrowserRules::refuse_host(const http::ServerStream& stream) const {
-  if (stream.peer().tls || hosts.empty() || lists(hosts, "*")) return std::nullopt;
+  if (stream.peer().tls || lists(hosts, "*")) return std::nullopt;
   const std::string_view host = host_of(stream.request());
-  if (lists(hosts, host)) return std::nullopt;
-  std::string text = "The Host header of this request is none that this server answers to.\n\n";
-  text += "Use TLS, where any name will do, or allow the name:\n  --host-whitelist \"";
+  if (hosts.empty() ? !may_be_rebound(stream, own_hosts) : lists(hosts, host)) return std::nullopt;
+  std::string text = "This server does not accept the host name in the request.\n\n";
+  text += "Use TLS, or allow the name:\n  --host-whitelist \"";
   text.append(host);
   text += "\"\n\nThis keeps web pages from reaching etcd by DNS rebinding (CVE-2018-5702).";
   return text_error(421, text);
 }
 
 std::optional<Answer> BrowserRules::refuse_origin(const http::RequestHead& head) const {
-  if (origins.empty() || lists(origins, "*")) return std::nullopt;
+  if (!is_for_other_origin(head) || lists(origins, "*")) return std::nullopt;
   const std::optional<std::string_view> origin = head.headers.get("origin");
-  if (!origin || lists(origins, *origin)) return std::nullopt;
-  if (is_own_origin(*origin, head)) return std::nullopt;
-  return text_error(403, "--cors does not name the page that calls");
+  if (origin && lists_origin(origins, *origin)) return std::nullopt;
+  return text_error(403,
+                    "cross-origin request refused; to allow it, add the page's origin to --cors");
 }
 
 }  // namespace gatehouse::web

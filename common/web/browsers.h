@@ -22,20 +22,30 @@ bool is_from_this_host(const http::ServerStream& stream);
 // preflight, and a WebSocket, which must be presented here as such a POST.
 bool may_be_forged(const http::RequestHead& head);
 
+// Whether the request has a header that browsers send and other HTTP clients do not. A page cannot
+// remove all of them.
+bool is_from_browser(const http::RequestHead& head);
+
 // Whether a browser sends this request for a page of another origin. CORS does not protect a client
 // certificate: Chromium presents it even in requests that are made without credentials.
 bool is_cross_origin(const http::RequestHead& head);
 
+// Each function returns the response for a request that may not pass. The defaults admit only the
+// server's own pages.
 struct BrowserRules {
-  // --host-whitelist, without ports; "*" or an empty list let every Host pass. Looked at on clear
-  // connections only: answers pages whose own name was made to lead to this port (DNS rebinding).
-  std::vector<std::string> hosts = {"*"};
-  // --cors: origins, or "*". Browsers say which page calls, and send what needs no question before
-  // it, such as a POST of text, without asking (CVE-2018-1098).
-  std::vector<std::string> origins = {"*"};
+  // --host-whitelist, without ports, or "*". It applies to all clients of connections without TLS.
+  // If it is empty, a browser that connects over loopback must use "localhost", an IP address, the
+  // machine's name or one of `own_hosts`: any other name may be a site that has pointed its DNS
+  // record at this port (DNS rebinding).
+  std::vector<std::string> hosts;
+  // --cors: other origins whose pages may call the server, or "*". Withholding the CORS headers is
+  // not enough, because a browser sends a POST of text without a preflight (CVE-2018-1098).
+  std::vector<std::string> origins;
+  // The names under which the server is configured to be reached.
+  std::vector<std::string> own_hosts;
 
-  // What to answer instead, where the request may not pass.
   std::optional<Answer> refuse_host(const http::ServerStream& stream) const;
+  // Must be applied to preflight requests too.
   std::optional<Answer> refuse_origin(const http::RequestHead& head) const;
 };
 

@@ -1,8 +1,6 @@
 // Browsers present a client certificate also in the requests that another site triggers.
 #pragma once
 
-#include <algorithm>
-
 #include "common/web/browsers.h"
 #include "etcd/access/credentials.h"
 #include "etcd/gateway/browser.h"
@@ -16,8 +14,7 @@ inline bool may_forge_certificate_user(const http::ServerStream& stream,
   const http::RequestHead& head = stream.request();
   const etcd::Credentials credentials = etcd::credentials_of(stream);
   if (credentials.in_header() && !credentials.value.empty()) return false;
-  const std::string_view origin = head.headers.get("origin").value_or("*");
-  if (origin != "*" && std::ranges::count(rules.origins, origin) != 0) return false;
+  if (web::lists_origin(rules.origins, head.headers.get("origin").value_or("*"))) return false;
   if (!head.headers.get("upgrade")) return web::may_be_forged(head) || web::is_cross_origin(head);
   // A WebSocket may have a token in its subprotocols or a cookie.
   const http::RequestHead post = post_for(head);

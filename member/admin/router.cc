@@ -94,7 +94,14 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   // A certificate without a name counts too: its holder may list members and grant leases.
   const bool forged = access_.client_cert_auth && stream.peer().certificate_verified &&
                       state_.auth_enabled() && gateway::may_forge_certificate_user(stream, access_);
-  if (surface == Surface::kGrpcOnly || (surface == Surface::kAll && rpc::Server::is_grpc(head))) {
+  const bool grpc =
+      surface == Surface::kGrpcOnly || (surface == Surface::kAll && rpc::Server::is_grpc(head));
+  // Browsers do not speak HTTP/2 without TLS, but a page can make a gRPC call over HTTP/1.1.
+  if (surface != Surface::kMetrics && (!grpc || stream.http_major() == 1)) {
+    if (const auto refusal = access_.refuse_host(stream))
+      return answer(*refusal, web::Cors::none());
+  }
+  if (grpc) {
     if (forged) return answer(gateway::forged_certificate_answer(), web::Cors::none());
     return grpc_.start(stream, executor_);
   }
@@ -110,15 +117,14 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   if (surface == Surface::kMetrics) return serve(web::Cors::none());
 
   // The order is etcd's: what is refused up to here names no origins.
-  if (const auto refusal = access_.refuse_host(stream)) return answer(*refusal, web::Cors::none());
   if (row != nullptr && row->options.gateway && name_would_be_lost(stream)) {
     return answer(web::text_error(400,
                                   "CommonName of client sending a request against gateway will be "
                                   "ignored and not used as expected"),
                   web::Cors::none());
   }
+  if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, web::Cors::none());
   if (head.method == "OPTIONS") return answer({.content_type = ""}, cors_);
-  if (const auto refusal = access_.refuse_origin(head)) return answer(*refusal, cors_);
   // The gateway ignores certificates, and other origins log in through it.
   if (forged && row != nullptr && !row->options.gateway &&
       row->permission != etcd::HttpPermission::kPublic) {

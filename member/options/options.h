@@ -165,8 +165,8 @@ struct Options {
 
   // -- who may do what
   bool client_cert_auth = false;                    // the names in clients' certificates are users
-  std::vector<std::string> cors = {"*"};            // origins, "http://host:port", or "*" alone
-  std::vector<std::string> host_whitelist = {"*"};  // host names; "*": all
+  std::vector<std::string> cors;                    // origins, "http://host:port", or "*" alone
+  std::vector<std::string> host_whitelist;          // host names, or "*"; see web::BrowserRules
   struct AuthToken {
     enum class Kind : uint8_t { kSimple, kJwt, kNone } kind = Kind::kSimple;
     // Of kJwt.

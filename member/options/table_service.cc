@@ -137,13 +137,14 @@ OptionList security() {
        "maximum TLS version: TLS1.2 or TLS1.3; defaults to the highest supported"},
       {.name = "cors",
        .type = Type::kList,
-       .default_text = "*",
+       .default_text = "",
        .group = group,
-       .help = "comma-separated origins allowed to make cross-origin requests (http://host:port), "
-               "or * for all",
+       .help = "comma-separated origins (http://host:port) whose web pages may call the server, or "
+               "* for all; by default, only its own pages may",
        .validate = cors_rule},
-      {"host-whitelist", Type::kList, "*", group,
-       "comma-separated Host header values accepted on HTTP without TLS, or * for all"},
+      {"host-whitelist", Type::kList, "", group,
+       "comma-separated Host header values accepted on HTTP without TLS, or * for all; by default, "
+       "local browsers must use one of the server's own names"},
       {"auth-token", Type::kString, "simple", group,
        "token type: \"simple\", or \"jwt\" followed by comma-separated pub-key=, priv-key=, "
        "sign-method= and ttl= options"},

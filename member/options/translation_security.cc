@@ -313,7 +313,6 @@ void translate_security(const OptionValues& values, Options* options, config::Mi
     }
   }
   options->host_whitelist = values.list("host-whitelist");
-  if (options->host_whitelist.empty()) options->host_whitelist = {"*"};
   Result<Options::AuthToken> token =
       parse_auth_token(values.string("auth-token"), options->warnings);
   if (token.ok()) {

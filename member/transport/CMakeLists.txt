@@ -4,4 +4,4 @@ gatehouse_library(member_transport
     pipeline.cc prober.cc reports.cc snapshot_receiver.cc snapshot_sender.cc stream_reader.cc stream_writer.cc
     threaded_sink.cc threaded_source.cc transport.cc
   DEPS common_base common_env common_http common_httpio common_log common_metrics common_net member_raft
-  PRIVATE_DEPS common_codec etcd member_membership)
+  PRIVATE_DEPS common_codec common_web etcd member_membership)

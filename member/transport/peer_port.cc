@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/web/browsers.h"
 #include "member/transport/answers.h"
 #include "member/transport/message_codec.h"
 #include "member/transport/prober.h"
@@ -35,6 +36,10 @@ class PeerPort final : public http::RequestHandler {
                        {"common-name", stream.peer().certificate_common_name});
       stream.abort(http::ErrorCode::kCancel);
       return nothing_more();
+    }
+    // Without peer certificates, a web page could otherwise post Raft messages.
+    if (web::is_from_browser(stream.request())) {
+      return refused(stream, 403, "this is the peer port, which does not serve browsers", "");
     }
     if (shared_.stopped) return refused(stream, 503, "the member is stopping");
     std::string_view path = stream.request().path;

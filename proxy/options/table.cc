@@ -88,11 +88,12 @@ OptionList listening() {
       {"max-requests-per-second-per-client", Type::kUint32, "0", group,
        "rate limit for gRPC and REST requests per client IP address, with a one-second burst; 0 "
        "means unlimited"},
-      {"host-whitelist", Type::kList, "*", group,
-       "comma-separated Host header values accepted on HTTP without TLS, or * for all"},
-      {"cors", Type::kList, "*", group,
-       "comma-separated origins allowed to make cross-origin requests (http://host:port), or * for "
-       "all"},
+      {"host-whitelist", Type::kList, "", group,
+       "comma-separated Host header values accepted on HTTP without TLS, or * for all; by default, "
+       "local browsers must use one of the server's own names"},
+      {"cors", Type::kList, "", group,
+       "comma-separated origins (http://host:port) whose web pages may call the server, or * for "
+       "all; by default, only its own pages may"},
       {"response-memory-bytes", Type::kBytes, "0", group,
        "memory budget for sharing, prefetching and compressing large responses; 0 means 1/16 of "
        "the "

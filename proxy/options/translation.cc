@@ -123,10 +123,8 @@ void Translator::listening() {
   options_.metrics_idle_methods = settings_.boolean("metrics-idle-methods");
   options_.client_limits = {settings_.uint32("max-connections-per-client"),
                             settings_.uint32("max-requests-per-second-per-client")};
-  options_.browsers = {settings_.list("host-whitelist"), settings_.list("cors")};
-  for (const char* name : {"host-whitelist", "cors"}) {
-    if (settings_.list(name).empty()) warn(called(name) + " is empty, which allows all, like *");
-  }
+  options_.browsers = {.hosts = settings_.list("host-whitelist"),
+                       .origins = settings_.list("cors")};
   options_.max_concurrent_streams = settings_.uint32("max-concurrent-streams");
   options_.response_memory_bytes = settings_.uint64("response-memory-bytes");
   doubt_memory_size("response-memory-bytes");

@@ -20,6 +20,13 @@ def _any(reason, step, path=".*"):
     return Allowed(reason, step, path, ..., ...)
 
 
+# For the proxy too.
+OTHER_ORIGINS = [
+    Allowed("by default, no other origin may read a response", ".*", "access-control-allow-.*", NEW_TEXT, ABSENT),
+    Allowed("by default, other origins are refused", ".* from another origin", "status", 200, 403),
+    _any("by default, other origins are refused", ".* from another origin", "(body|content-type|grpc-metadata-content-type)"),
+]
+
 _STATUS = [
     Allowed("3.7 is another release", ".*status.*", r"(.*\.)?version", "3.4.23", re.compile(r"3\.7\.\d+")),
     Allowed(STATUS, ".*status.*", r".*\.(storageVersion|dbSizeQuota|downgradeInfo)", ABSENT, ...),
@@ -112,7 +119,7 @@ OURS = {
     "etcdctl": [_PATCH],
     "quota": [_PATCH],
     "rest": [
-        _PATCH,
+        _PATCH, *OTHER_ORIGINS,
         Allowed("an error's body carries error beside message for those who read 3.4's answers", ".*", r"body\.error", ABSENT,
                 NEW_TEXT),
         Allowed("the text of a JSON decoder is not stable; the code is compared", ".* bad JSON: .*", r"body\.(error|message)",

@@ -9,6 +9,7 @@ import hashlib
 import json
 import re
 
+from tests.conformance import known_differences
 from tests.conformance.rest_client import Rest, Socket, ask_once
 from tests.conformance.target import flatten_events
 from tests.conformance.transcript import ABSENT, Allowed
@@ -233,8 +234,8 @@ def headers_and_deadlines(rest):
     # The member deletes the waiter's key after it has answered.
     queue = {"key": b64("deadline/"), "range_end": b64("deadline0")}
     wait_for(lambda: len(rest.call("/v3/kv/range", queue)["body"]["kvs"]) == 1, "the waiter to leave the lock's queue")
-    rest("/v3/kv/put", method="OPTIONS", headers=["Origin: http://example.com"], name="a preflight request")
-    rest("/v3/kv/range", {"key": b64("f")}, headers=["Origin: http://example.com"], name="with an origin")
+    rest("/v3/kv/put", method="OPTIONS", headers=["Origin: http://example.com"], name="a preflight request from another origin")
+    rest("/v3/kv/range", {"key": b64("f")}, headers=["Origin: http://example.com"], name="a read from another origin")
 
 
 def timed_out(outcome):
@@ -417,6 +418,7 @@ WRONG_METHOD = {"error": "Method Not Allowed", "message": "Method Not Allowed", 
 
 # Every entry is a difference between the gateways of etcd 3.4.23 (Debian's, the oracle) and 3.7 (the promise).
 ALLOWED = [
+    *known_differences.OTHER_ORIGINS,
     Allowed("the proxy redirects / to its web page", "GET / an unknown path", "(status|content-type|location|body|x-content-type-options)", ..., ...),
     Allowed("FailedPrecondition is 400 in every release; Debian builds 3.4 with a gateway that says 412",
             ".*", "status", 412, 400),

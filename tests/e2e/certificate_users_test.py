@@ -99,7 +99,7 @@ class CertificateUsers(Case):
                 with cluster.EtcdCluster(1, self.scratch(), [*FLAGS, signed], kind=kind) as etcd:
                     self.lock(etcd.endpoints[0])
                     proxy = self.proxy(etcd.endpoints, f"--cert-file={self.server.cert}", f"--key-file={self.server.key}",
-                                       f"--trusted-ca-file={self.server.ca}", f"--user-token-key={self.directory}/private", *mirror)
+                                       f"--trusted-ca-file={self.server.ca}", f"--user-token-key={self.directory}/private", "--cors=*", *mirror)
                     self.check(proxy, etcd.endpoints[0])
                     proxy.kill()
 

@@ -18,7 +18,7 @@ class ProxyCertificate(AuthCase):
         admin = self.users(tls=tls)
         admin.as_root("lease/grant", ID=7, TTL=600)
         flags = [f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}"] if tls else []
-        proxy = self.proxy([admin.member.client_url], "--enable-v2", *flags)
+        proxy = self.proxy([admin.member.client_url], "--enable-v2", "--cors=*", *flags)
         channel, served = self.client(proxy.endpoint).channel, {}
         table = (cluster.ROOT / "etcd/rpcs.cc").read_text()
         for path in re.findall(r'\.path = "(?!.*/Watch")(.*?)"', table):

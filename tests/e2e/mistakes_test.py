@@ -103,8 +103,6 @@ class Flags(support.Case):
             ("--namespace=${TEAM}", "variables are not expanded"),
             ("--mirror-max-bytes=512", "--mirror-max-bytes is only 512 bytes"),
             ("--response-memory-bytes=64", "--response-memory-bytes is only 64 bytes"),
-            ("--cors=", "--cors is empty, which allows all"),
-            ("--host-whitelist=", "--host-whitelist is empty, which allows all"),
             (f"--endpoints=http://a:1 --cacert={certificates.make(self.scratch()).ca}", "http://a:1 is reached without TLS"),
             ("GATEHOUSE_PROXY_NAMESPCE=/a/", "did you mean GATEHOUSE_PROXY_NAMESPACE?"),
             ("GATEHOUSE_PROXY_NAMESPACE=/a/ grpc-proxy start", "GATEHOUSE_PROXY_NAMESPACE is ignored")))

@@ -44,7 +44,7 @@ class OptionLogs(support.Case):
         member = self.member("--snapshot-catchup-entries=100", "--v2-deprecation=gone", "--max-wals=7", "--pre-vote=false")
         start, = cluster.wait_for(lambda: lines(member, "starting an etcd server"), "the start line")
         expected = {"snapshot-catchup-entries": 100, "v2-deprecation": "write-only", "max-wals": 7, "pre-vote": False,
-                    "quota-backend-bytes": 2 << 30, "listen-client-urls": [member.client_url], "cors": ["*"], "name": "m0",
+                    "quota-backend-bytes": 2 << 30, "listen-client-urls": [member.client_url], "cors": [], "name": "m0",
                     "discovery-insecure-transport": True}
         self.assertEqual({name: start[name] for name in expected}, expected)
 

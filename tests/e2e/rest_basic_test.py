@@ -131,7 +131,7 @@ class Basic(RestCase):
 
     def test_a_remembered_password_is_useless_to_other_sites(self):
         other, put = {"Origin": "http://other.test"}, {"key": b64("/k")}
-        for server in self.servers(self.users()):
+        for server in self.servers(self.users("--cors=*"), "--cors=*"):
             for status, headers in ((200, {"Origin": f"http://{server.endpoint}"}), (200, {**other, "Sec-Fetch-Site": "same-origin"}),
                                     (200, {**other, "Content-Type": "application/json"}), (403, other), (403, {"Origin": "null"}),
                                     (403, {**other, "Content-Type": "text/plain; application/json"}), (403, {"Sec-Fetch-Site": "same-site"})):

@@ -7,11 +7,11 @@ from tests.lib.etcd_rest import request
 
 
 class RestCase(AuthCase):
-    def servers(self, admin):
-        """The member, a plain proxy and a proxy with a mirror."""
-        mirrored = self.proxy(admin.etcd.endpoints, "--mirror=*", *(["--user=root:secret"] if admin.enabled else []))
+    def servers(self, admin, *flags):
+        """The member, a plain proxy and a proxy with a mirror. The flags are for the proxies."""
+        mirrored = self.proxy(admin.etcd.endpoints, "--mirror=*", *flags, *(["--user=root:secret"] if admin.enabled else []))
         self.wait_for_mirror(mirrored, '"guarded"' if admin.enabled else '"serving"')
-        return [admin.member, self.proxy(admin.etcd.endpoints), mirrored]
+        return [admin.member, self.proxy(admin.etcd.endpoints, *flags), mirrored]
 
     def expect(self, status, server, method, path, body=None, headers=None):
         response = request(server, method, path, body, headers)

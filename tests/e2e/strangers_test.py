@@ -224,8 +224,21 @@ class Strangers(Case):
             self.assertNotIn("kvs", support.get(server.port, "page")[1])
             for origin in ("http://good.example:80", f"http://127.0.0.1:{server.port}", None):
                 self.assertEqual(self.ask(server, "127.0.0.1", origin), 200, origin)
+        for server in self.each("--cors=*", "--host-whitelist=*"):
+            self.assertEqual(self.ask(server, "any.example", "http://other.example"), 200)
+
+    def test_other_sites_are_refused_by_default(self):
+        browser = {"User-Agent": "Mozilla/5.0"}
         for server in self.each():
-            self.assertEqual(self.ask(server, "any.example", "http://any.example"), 200, "etcd's default is open")
+            for method in ("POST", "OPTIONS"):
+                self.assertEqual(self.ask(server, "127.0.0.1", "http://other.example", method), 403)
+            for kind in ("text/plain", "application/grpc"):
+                self.assertEqual(self.ask(server, "other.example", None, more=browser | {"Content-Type": kind}), 421)
+            self.assertNotIn("kvs", support.get(server.port, "page")[1])
+            self.assertEqual(self.ask(server, "localhost", f"http://localhost:{server.port}", more=browser), 200)
+            self.assertEqual(self.ask(server, "other.example", None), 200, "a client that is not a browser")
+            peer_port = f"{server.member.members[0].peer_url}/members"
+            self.assertEqual([support.curl(peer_port, "-A", agent)[1] for agent in ("Go-http-client/1.1", "Mozilla/5.0")], ["1.1 200", "1.1 403"])
 
     def test_revoked_certificates_on_both_ports(self):
         """With --listen-client-http-urls there is one for gRPC and one for all else (GHSA-3wh4-j44w-pg92)."""

@@ -70,11 +70,11 @@ class Origins(AuthCase):
         self.root = certificates.make(self.scratch(), subject="/CN=root", authority=tls)
         key = self.scratch() / "key"
         key.write_text("k" * 32)
-        self.admin = self.users("--enable-v2", f"--auth-token=jwt,sign-method=HS256,priv-key={key}", tls=tls)
+        self.admin = self.users("--enable-v2", "--cors=*", f"--auth-token=jwt,sign-method=HS256,priv-key={key}", tls=tls)
         for name in ("/k", "/v2/k"):
             self.admin.put(name, "private")
         self.front = self.proxy([self.admin.member.client_url], f"--cert-file={tls.cert}", f"--key-file={tls.key}", "--enable-v2",
-                                f"--trusted-ca-file={tls.ca}", f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}",
+                                "--cors=*", f"--trusted-ca-file={tls.ca}", f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}",
                                 f"--user-token-key={key}", "--user-token-method=HS256", f"--user=root:{PASSWORD}")
         wait_for(lambda: fetch(self.front.endpoint, "/v2/keys/k", certificate=self.root)[0] == 200, "the proxy to sign valid tokens")
 
@@ -107,6 +107,23 @@ class Origins(AuthCase):
 
     def test_proxy(self) -> None:
         self.walk(self.front.endpoint, self.root)
+
+    def test_by_default_other_sites_reach_nothing(self) -> None:
+        """Without users or TLS, from another origin and from a name that leads to the port."""
+        etcd = self.users(enabled=False)
+        chromium = self.chromium.browser_type.launch(executable_path=CHROMIUM, args=[
+            "--no-sandbox", "--host-resolver-rules=MAP rebound.test 127.0.0.1"])
+        self.addCleanup(chromium.close)
+        page = chromium.new_page()
+        lines = ["GET /version", "GET /v3/key?key=/k", "PUT /v3/key?key=/k", "POST /v3/kv/put", "POST /v3/kv/range"]
+        for server in (etcd.member, self.proxy(etcd.etcd.endpoints)):
+            own = f"http://{server.endpoint}"
+            rebound = own.replace("127.0.0.1", "rebound.test")
+            page.goto(self.site)
+            self.assertEqual(page.evaluate(CALL, [own, lines, BODY]), [])
+            self.assertEqual(page.goto(f"{rebound}/version").status, 421)
+            self.assertEqual(page.evaluate(CALL, [rebound, lines, BODY]), [])
+            self.assertEqual(page.goto(f"{own}/v3/key?key=/k").status, 404, "nothing was written")
 
 
 if __name__ == "__main__":

@@ -134,7 +134,10 @@ class GatewayTest : public ::testing::Test {
 
 TEST_F(GatewayTest, Unary) {
   EXPECT_EQ(post("/v3/kv/range", R"({"key":"Zm9v"})",
-                 {{"authorization", "tok"}, {"grpc-metadata-hasleader", "true"}, {"grpc-timeout", "2S"}}),
+                 {{"authorization", "tok"},
+                  {"grpc-metadata-hasleader", "true"},
+                  {"grpc-timeout", "2S"},
+                  {"origin", "http://a"}}),
             R"(200 {"kvs":[{"key":"Zm9v"}],"count":"7"})");
   EXPECT_EQ(header("content-type"), "application/json");
   EXPECT_EQ(header("grpc-metadata-content-type"), "application/grpc");

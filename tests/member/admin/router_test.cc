@@ -110,7 +110,7 @@ class RouterTest : public ::testing::Test {
 };
 
 TEST_F(RouterTest, WhatThePageShowsOfEachMember) {
-  EXPECT_EQ(ask("GET", "/ui/members", {{"authorization", "tok"}}),
+  EXPECT_EQ(ask("GET", "/ui/members", {{"authorization", "tok"}, {"origin", "http://" + host_}}),
             R"(200 {"members":[{"status":{"header":{"member_id":"1"}}},)"
             R"({"who":"2","error":"connection \"refused\""}]})");
   EXPECT_EQ(header("access-control-allow-origin"), "(none)");
@@ -150,12 +150,12 @@ TEST_F(RouterTest, ThePage) {
 }
 
 // A browser sends a POST of text for any page, and asks nobody before (CVE-2018-1098).
-TEST_F(RouterTest, PagesOfOtherSitesMayNotCallWhereCorsNamesSome) {
+TEST_F(RouterTest, PagesOfOtherSitesMayNotCallUnlessCorsNamesThem) {
   const std::vector<std::string> paths = {"/v3/kv/put", "/v3/watch", "/health"};
   const auto status = [&](const std::string& path, const char* origin) {
     return ask("POST", path, {{"origin", origin}, {"content-type", "text/plain"}}).substr(0, 3);
   };
-  for (const std::string& path : paths) EXPECT_NE(status(path, "http://evil.example"), "403");
+  for (const std::string& path : paths) EXPECT_EQ(status(path, "http://evil.example"), "403");
   access_.origins = {"http://good.example:80"};
   for (const std::string& path : paths) {
     EXPECT_EQ(status(path, "http://evil.example"), "403") << path;
@@ -170,7 +170,7 @@ TEST_F(RouterTest, HealthGoodAndBad) {
   EXPECT_EQ(get("/health"), R"(200 {"health":"true","reason":""})");
   EXPECT_EQ(header("content-type"), "text/plain; charset=utf-8");
   EXPECT_EQ(header("x-content-type-options"), "(none)");
-  EXPECT_EQ(header("access-control-allow-origin"), "*");
+  EXPECT_EQ(header("access-control-allow-origin"), "(none)");
   EXPECT_EQ(state_.reads, "l");
   EXPECT_EQ(metrics_.health_success.value(), 1u);
   EXPECT_EQ(metrics_.health_failures.value(), 0u);
@@ -341,7 +341,8 @@ TEST_F(RouterTest, WrongMethodsAndPaths) {
     }
   }
   for (const char* path : {"/", "/healthz", "/v2/keys", "/members", "/version/", "/debug/pprof/"}) {
-    EXPECT_EQ(get(path), "404 404 page not found\n") << path;
+    EXPECT_EQ(ask("GET", path, {{"origin", "http://" + host_}}), "404 404 page not found\n")
+        << path;
     EXPECT_EQ(header("content-type"), "text/plain; charset=utf-8");
     EXPECT_EQ(header("x-content-type-options"), "nosniff");
     EXPECT_EQ(header("access-control-allow-methods"), "POST, GET, OPTIONS, PUT, DELETE");
@@ -374,7 +375,7 @@ TEST_F(RouterTest, PathsThatAreNotCleanAreRedirected) {
            {"//", "/"},
            {"/..", "/"},
            {"//nothing\"", "/nothing%22"}}) {
-    EXPECT_EQ(ask("POST", path), "307 ") << path;
+    EXPECT_EQ(ask("POST", path, {{"origin", "http://" + host_}}), "307 ") << path;
     EXPECT_EQ(header("location"), clean);
     EXPECT_EQ(header("content-type"), "(none)");
     EXPECT_EQ(header("access-control-allow-origin"), "*");
@@ -385,6 +386,9 @@ TEST_F(RouterTest, PathsThatAreNotCleanAreRedirected) {
 }
 
 TEST_F(RouterTest, OriginsAndOptions) {
+  EXPECT_EQ(ask("OPTIONS", "/v3/kv/put", {{"origin", "http://x"}}).substr(0, 3), "403");
+  EXPECT_EQ(header("access-control-allow-origin"), "(none)");
+  access_.origins = {"*"};
   EXPECT_EQ(ask("OPTIONS", "/v3/kv/put", {{"origin", "http://x"}}), "200 ");
   EXPECT_EQ(header("access-control-allow-origin"), "*");
   EXPECT_EQ(header("access-control-allow-headers"), "accept, content-type, authorization");

@@ -92,7 +92,7 @@ tls-max-version: 'TLS1.3'
   EXPECT_FALSE(o.strict_reconfig_check);
   EXPECT_EQ(o.log.level, log::Level::kDebug);
   EXPECT_EQ(o.auto_compaction.period, hours(1));
-  EXPECT_THAT(o.cors, ElementsAre("*"));
+  EXPECT_TRUE(o.cors.empty());
   EXPECT_THAT(o.warnings, Contains(HasSubstr("discovery-fallback: unknown key, ignored")));
   EXPECT_THAT(o.not_effective, ElementsAre(StartsWith("--enable-pprof")));
   // JSON is YAML.

@@ -360,7 +360,7 @@ TEST(Options, WhoMayCall) {
   EXPECT_THAT(o.warnings, Contains(HasSubstr("given-cost 3")));
   EXPECT_EQ(o.auth_token_ttl, seconds(5));
   EXPECT_EQ(options({"--bcrypt-cost=31"}).bcrypt_cost, 31U);
-  EXPECT_THAT(options({"--host-whitelist="}).host_whitelist, ElementsAre("*"));
+  EXPECT_TRUE(options({"--host-whitelist="}).host_whitelist.empty());
   EXPECT_EQ(options({"--auth-token="}).auth_token.kind, Options::AuthToken::Kind::kNone);
 }
 

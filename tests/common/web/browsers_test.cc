@@ -1,0 +1,105 @@
+#include "common/web/browsers.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "tests/common/rpc/fake_stream.h"
+
+namespace gatehouse::web {
+namespace {
+
+TEST(BrowserRules, OnlyOwnAndListedOriginsPass) {
+  struct Case {
+    const char* what;
+    bool passes;
+    const char* method;
+    http::Headers headers;
+    std::vector<std::string> cors = {};
+  };
+  const char* const other = "http://other.test";
+  const char* const json = "application/json";
+  const std::vector<Case> cases = {
+      {"no page", true, "POST", {}},
+      {"the server's page", true, "POST", {{"origin", "http://127.0.0.1:2379"}}},
+      {"another port", false, "POST", {{"origin", "http://127.0.0.1:8080"}}},
+      {"a read", false, "GET", {{"origin", other}}},
+      {"a preflight", false, "OPTIONS", {{"origin", other}}},
+      {"a file", false, "POST", {{"origin", "null"}}},
+      {"JSON", false, "POST", {{"origin", other}, {"content-type", json}}},
+      {"an image", false, "GET", {{"sec-fetch-site", "cross-site"}, {"sec-fetch-mode", "no-cors"}}},
+      {"a link", true, "GET", {{"sec-fetch-site", "cross-site"}, {"sec-fetch-mode", "navigate"}}},
+      {"a form", false, "POST", {{"sec-fetch-site", "same-site"}, {"sec-fetch-mode", "navigate"}}},
+      {"behind nginx with TLS",
+       true,
+       "POST",
+       {{"origin", other}, {"sec-fetch-site", "same-origin"}}},
+      {"behind nginx without TLS",
+       true,
+       "POST",
+       {{"origin", other}, {"content-type", json}, {"x-forwarded-for", "192.0.2.1"}}},
+      {"text through nginx", false, "POST", {{"origin", other}, {"x-forwarded-for", "192.0.2.1"}}},
+      {"a WebSocket through nginx",
+       false,
+       "GET",
+       {{"origin", other}, {"x-forwarded-for", "192.0.2.1"}}},
+      {"all", true, "POST", {{"origin", other}}, {"*"}},
+      {"listed", true, "OPTIONS", {{"origin", other}}, {other}},
+      {"as copied from the address bar", true, "POST", {{"origin", other}}, {"http://Other.test/"}},
+      {"the default port", true, "POST", {{"origin", "https://a.test"}}, {"https://a.test:443"}},
+      {"another scheme's port", false, "POST", {{"origin", other}}, {"http://other.test:443"}},
+      {"a prefix", false, "POST", {{"origin", "http://other.test.example"}}, {other}},
+  };
+  for (const Case& each : cases) {
+    const http::RequestHead head{each.method, "/v3/kv/put", "http", "127.0.0.1:2379", each.headers};
+    EXPECT_EQ(!BrowserRules{.origins = each.cors}.refuse_origin(head), each.passes) << each.what;
+  }
+}
+
+TEST(BrowserRules, LocalBrowsersMustUseAnOwnName) {
+  struct Case {
+    const char* what;
+    bool passes;
+    const char* host;
+    http::Headers headers;
+    std::vector<std::string> whitelist = {};
+    const char* client = "127.0.0.1:5";
+  };
+  const http::Headers browser = {{"user-agent", "Mozilla/5.0"}};
+  const std::vector<Case> cases = {
+      {"curl", true, "other.test", {{"user-agent", "curl/8"}}},
+      {"Node.js", true, "other.test", {{"accept-language", "*"}, {"sec-fetch-mode", "cors"}}},
+      {"a read", false, "other.test:2379", browser},
+      {"a write", false, "other.test", {{"origin", "http://other.test"}}},
+      {"a disguise", false, "other.test", {{"user-agent", "curl/8"}, {"accept-language", ""}}},
+      {"a made-up reverse proxy",
+       false,
+       "other.test",
+       {{"accept-language", "en"}, {"x-forwarded-for", "192.0.2.1"}}},
+      {"nginx with TLS",
+       true,
+       "other.test",
+       {{"sec-fetch-site", "same-origin"}, {"x-forwarded-for", "192.0.2.1"}}},
+      {"a tunnel", true, "localhost:8080", browser},
+      {"an address", true, "[::1]:2379", browser},
+      {"a similar name", false, "localhost.other.test", browser},
+      {"a name that begins with an address", false, "127.0.0.1.other.test", browser},
+      {"a configured name", true, "Own.test:2379", browser},
+      {"over IPv6", false, "other.test", browser, {}, "[::1]:5"},
+      {"from the network", true, "other.test", browser, {}, "192.0.2.1:5"},
+      {"all", true, "other.test", browser, {"*"}},
+      {"listed", true, "other.test:1", browser, {"other.test"}},
+      {"a list applies to every client", false, "localhost", {}, {"other.test"}},
+  };
+  for (const Case& each : cases) {
+    rpc::testing::FakeServerStream stream;
+    stream.head = {"GET", "/v3/key", "http", each.host, each.headers};
+    stream.from.address = each.client;
+    const BrowserRules rules{.hosts = each.whitelist, .own_hosts = {"own.test"}};
+    EXPECT_EQ(!rules.refuse_host(stream), each.passes) << each.what;
+  }
+}
+
+}  // namespace
+}  // namespace gatehouse::web
