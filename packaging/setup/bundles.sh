@@ -261,6 +261,9 @@ run_bundles() { # DIR ADDRESS...
   for name in ca peer-ca; do
     [ -z "$known" ] || [ -e "$dir/pki/$name.crt" ] || fail "$dir/pki/$name.crt is missing; restore $dir from your copy"
   done
+  for address in $retire; do
+    for each in $(generations); do require_keys_to_revoke "$dir/$each" "$address"; done
+  done
   gatehousectl cert create-ca --dir "$dir/pki" ${ca_cert:+"--ca-cert=$ca_cert"} ${ca_key:+"--ca-key=$ca_key"}
   token=$(secret token)
   proxy_password=$(secret proxy-password)

@@ -87,16 +87,20 @@ stage_trust() {
   fi
 }
 
+require_keys_to_revoke() { # PKI ADDRESS
+  [ -e "$1/peer-$2.crt" ] || return 0
+  for name in ca peer-ca; do
+    [ -e "$1/$name.key" ] ||
+      fail "cannot revoke $2 without $1/$name.key. Put the CA keys back. If they are lost, first replace all keys with --rotate"
+  done
+}
+
 # Every host also has Prometheus's key. That is revoked first, because the host's files mark the work as unfinished.
 revoke_host() { # PKI ADDRESS
   names=
   for kind in member proxy peer; do [ ! -e "$1/$kind-$2.crt" ] || names="$names $kind-$2"; done
   [ -n "$names" ] || return 0
   [ ! -e "$1/client-prometheus.crt" ] || names="client-prometheus$names"
-  if [ ! -e "$1/ca.key" ] || [ ! -e "$1/peer-ca.key" ]; then
-    warn "$2 was NOT revoked and can still join the cluster. Put ca.key and peer-ca.key back in $1, and repeat this command"
-    return
-  fi
   ensure_lists "$1"
   # shellcheck disable=SC2086  # the names have no spaces
   gatehousectl cert revoke --dir "$1" $names
