@@ -45,6 +45,11 @@ void MemberSync::on_answer(const rpc::CallResult& result, std::string_view respo
              return net::leads_to(*target, own);
            });
   });
+  // A member's own settings must not turn off the TLS that the operator has configured.
+  const auto is_clear = [this](const std::string& url) {
+    return !upstream_.options().connection_for(url).tls;
+  };
+  if (std::ranges::none_of(upstream_.endpoints(), is_clear)) std::erase_if(urls, is_clear);
   // Nothing to go by, say because no member has published its URLs yet: what we have is better.
   if (urls.empty() || urls == upstream_.endpoints()) return;
   LOG_INFO(upstream_.logger(), "endpoints refreshed from the member list", {"endpoints", urls});

@@ -18,7 +18,8 @@ namespace gatehouse::upstream {
 class MemberSync {
  public:
   // interval_ms > 0. The first look comes after one interval: until then what the operator named is
-  // used. URLs that lead to `own_addresses` are skipped.
+  // used. URLs that lead to `own_addresses` are skipped, and so are those without TLS if all
+  // endpoints have it.
   MemberSync(Upstream& upstream, uint64_t interval_ms,
              std::vector<net::Address> own_addresses = {});
 

@@ -37,8 +37,9 @@ struct Cluster {
     for (const std::string& address : started) start(address);
     options.endpoints = kMembers;
     options.balancer = balancer;
-    options.connection_for = [](const std::string&) {
+    options.connection_for = [this](const std::string& address) {
       rpc::SubchannelOptions connection;
+      connection.tls = members_have_tls && !address.starts_with("http://");
       connection.backoff.first_ms = 200;
       connection.backoff.max_ms = 1000;
       return connection;
@@ -169,6 +170,7 @@ struct Cluster {
   std::map<std::string, rpc::Metadata> status_metadata;
   std::map<std::string, uint64_t> cluster_ids;
   std::map<std::string, int64_t> status_revisions;
+  bool members_have_tls = false;  // as far as the options say
   bool refuses_status = false;
   bool headers_first = false;  // also before the refusal of a put
   etcdserverpb::MemberListResponse member_list;

@@ -359,6 +359,20 @@ TEST(MemberSync, TakesTheClientUrlsOfTheVotingMembers) {
   EXPECT_EQ(cluster.upstream->endpoints(), (std::vector<std::string>{"m2:1", "m3:1"}));
 }
 
+TEST(MemberSync, DoesNotTurnTlsOff) {
+  for (const bool tls : {false, true}) {
+    Cluster cluster;
+    cluster.members_have_tls = tls;
+    etcdserverpb::Member& member = *cluster.member_list.add_members();
+    member.add_clienturls("http://m2:2");
+    member.add_clienturls("m2:1");
+    const MemberSync sync(*cluster.upstream, 1000);
+    cluster.rig.sim.advance(1100);
+    EXPECT_EQ(cluster.upstream->endpoints().size(), tls ? 1U : 2U);
+    EXPECT_EQ(cluster.upstream->endpoints().back(), "m2:1");
+  }
+}
+
 TEST(MemberSync, DoesNotUndoAReload) {
   Cluster cluster;
   cluster.member_list.add_members()->add_clienturls("m1:1");
