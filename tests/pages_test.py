@@ -82,7 +82,7 @@ def shipped_links() -> Iterator[tuple[pathlib.Path, str]]:
              if file.is_file() and file.suffix not in (".md", ".pyc") and BUILT.isdisjoint(file.relative_to(ROOT).parts)]
     for file in [*files, ROOT / "tests/lib/released_links"]:
         for link in sorted(set(re.findall(r"(?:docs|\})/((?:reference/|design/)?[\w-]+\.md(?:#[\w-]+)?)", file.read_text(encoding="latin-1")))):
-            if link != "README.md":
+            if link not in ("README.md", "CHANGELOG.md"):
                 yield file.relative_to(ROOT), link
 
 

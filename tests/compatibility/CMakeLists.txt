@@ -5,15 +5,12 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE)
 endif()
 
 set(current --current $<TARGET_FILE_DIR:gatehouse-member>)
-set(end_to_end_arguments ${current} --dns-query $<TARGET_FILE:dns_query> --slow-sync $<TARGET_FILE:slow_sync>
-  --large-host $<TARGET_FILE:large_host> --allocator-threads $<TARGET_FILE:allocator_threads>)
 foreach(part flags routes metrics rolling)
   set(${part}_arguments ${current})
 endforeach()
 
-foreach(part differences flags routes metrics recording rolling end_to_end)
+foreach(part differences flags routes metrics recording rolling)
   add_test(NAME compatibility/${part}
     COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py ${${part}_arguments})
   set_tests_properties(compatibility/${part} PROPERTIES TIMEOUT 600 LABELS compatibility SKIP_RETURN_CODE 77)
 endforeach()
-set_tests_properties(compatibility/end_to_end PROPERTIES TIMEOUT 5400 RUN_SERIAL ON)

@@ -15,8 +15,7 @@ class Difference:
 class Accepted:
     name: str
     detail: str  # a regular expression, so that another difference under the same name still fails
-    reason: str
-    depends_on_timing: bool = False  # it need not occur in every run
+    changelog: str  # words from its entry in CHANGELOG.md
 
     def covers(self, difference: Difference) -> bool:
         return self.name == difference.name and bool(re.search(self.detail, difference.detail, re.DOTALL))
@@ -36,8 +35,8 @@ def judge(found: Sequence[Difference], accepted: Sequence[Accepted]) -> int:
     problems = [f"NOT ACCEPTED: {each.name}: {each.detail}" for each in found if not any(entry.covers(each) for entry in accepted)]
     for entry in accepted:
         if any(map(entry.covers, found)):
-            print(f"Accepted: {entry.name}\n  {entry.reason}")
-        elif not entry.depends_on_timing:
+            print(f"Accepted: {entry.name}\n  {entry.changelog}")
+        else:
             problems.append(f"NO LONGER OCCURS: {entry.name}; remove it from tests/compatibility/accepted.py")
     print(*problems, f"{len(found)} differences, {len(problems)} problems", sep="\n")
     return 1 if problems else 0

@@ -13,7 +13,7 @@ def main() -> int:
     parser.add_argument("--rewrite", action="store_true", help="replace the files")
     options = parser.parse_args()
     programs = options.previous or support.previous_programs()
-    metrics_page = (support.previous_source() / "docs/metrics.md").read_text(encoding="utf-8")
+    metrics_page = (support.previous_source() / "docs/reference/metrics.md").read_text(encoding="utf-8")
     parts = {"flags": flags_test.flags(programs),
              "routes": routes_test.answers(programs, routes_test.find_requests(programs)),
              "metrics": metrics_test.registered(metrics_page) | metrics_test.scraped(programs)}

@@ -72,7 +72,7 @@ if(TEST e2e/machine_sizes)
 endif()
 
 if(TEST e2e/stolen_host)
-  set_tests_properties(e2e/stolen_host e2e/setup e2e/setup_groups e2e/openapi PROPERTIES TIMEOUT 900)
+  set_tests_properties(e2e/stolen_host e2e/released_setups e2e/setup e2e/setup_groups e2e/openapi PROPERTIES TIMEOUT 900)
 endif()
 
 if(TEST e2e/watch_resume)

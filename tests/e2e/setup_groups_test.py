@@ -14,11 +14,10 @@ from tests.lib.cluster import wait_for
 
 FIRST, SECOND, OTHER = HOSTS
 WEB = EXTRA
-RELEASE = "9324ee3b"  # 0.3.0, which has no groups
 RECORDS = "/skydns/local/cluster"
 
 
-class Groups(SetupCase):
+class GroupsCase(SetupCase):
     def setUp(self) -> None:
         super().setUp()
         self.program("gatehouse-member", f'exec {MEMBER} "$@"')
@@ -27,14 +26,14 @@ class Groups(SetupCase):
             (self.home / host).mkdir()
             self.addCleanup(self.sh, "systemctl stop gatehouse-proxy gatehouse-member", None, host)
 
-    def apply(self, host: str, bundle: str = "", setup: str = "gatehouse-setup") -> str:
-        return self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=systemctl {setup} --install cluster/{bundle or host}.tar", host=host)
+    def apply(self, host: str, bundle: str = "") -> str:
+        return self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=systemctl gatehouse-setup --install cluster/{bundle or host}.tar", host=host)
 
-    def found(self, setup: str = "gatehouse-setup") -> None:
-        self.sh(f"echo ETCD_BCRYPT_COST=4 >> s3.env; {setup} --bundles cluster --certificate-users --backup-to $PWD/backup --settings s3.env {FIRST}")
+    def found(self) -> None:
+        self.sh(f"echo ETCD_BCRYPT_COST=4 >> s3.env; gatehouse-setup --bundles cluster --certificate-users --backup-to $PWD/backup --settings s3.env {FIRST}")
         self.assertIn("after --init", self.group("web", 1))
-        self.apply(FIRST, setup=setup)
-        self.sh(f"{setup} --init cluster")
+        self.apply(FIRST)
+        self.sh("gatehouse-setup --init cluster")
 
     def group(self, words: str, code: int = 0) -> str:
         return self.sh(f"gatehouse-setup --bundles cluster --group {words}", code)
@@ -67,6 +66,8 @@ class Groups(SetupCase):
         self.eventually("curl -sS --cacert {ca_file} --cert {cert_file} --key {key_file} -u {username}:$(cat {password_file}) {url}".format(
             **source, **source["tls_config"], **source["basic_auth"]), f"{WEB}:23791")
 
+
+class Groups(GroupsCase):
     def test_what_a_bundle_allows(self) -> None:
         self.found()
         self.group("web --services web")
@@ -170,17 +171,6 @@ class Groups(SetupCase):
         self.eventually(f"gatehousectl {self.login()} service --proxy {WEB}:23790 add web --instance new --port 81 --check none", "added")
         self.eventually(f"cluster/ctl get {RECORDS}/web/new", WEB)
         self.assertEqual(self.created(), created)
-        self.check_discovery()
-
-    def test_a_directory_of_an_earlier_release(self) -> None:
-        if "unpacked" not in self.sh(f"git -C {cluster.ROOT} archive {RELEASE} packaging | tar -x; echo unpacked", None):
-            self.skipTest("needs a full Git clone")
-        self.found("packaging/gatehouse-setup")
-        self.assertIn("install the member's bundle again", self.group("web --services web"))
-        self.start(WEB, "web", "web")
-        self.apply(FIRST, setup="packaging/gatehouse-setup")
-        self.assertIn("Reload Prometheus", self.apply(FIRST))
-        self.assertNotIn("Reload Prometheus", self.apply(FIRST))
         self.check_discovery()
 
 

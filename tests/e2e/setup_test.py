@@ -15,8 +15,9 @@ from tests.e2e.cert_command_test import CA
 from tests.lib import cluster
 from tests.lib.cluster import GATEHOUSECTL, wait_for
 
-# The ports are fixed, so concurrent runs differ in their addresses.
-*HOSTS, EXTRA = (str(ipaddress.ip_address("127.64.0.0") + os.getpid() % 2**20 * 8 + index) for index in range(1, 5))
+# The ports are fixed, so concurrent runs differ in their addresses, unless recorded certificates name them.
+NETWORK = ipaddress.ip_address(os.environ.get("GATEHOUSE_TEST_HOSTS") or ipaddress.ip_address("127.64.0.0") + os.getpid() % 2**20 * 8)
+*HOSTS, EXTRA = (str(NETWORK + index) for index in range(1, 5))
 MEMBER = cluster.server_binary(cluster.OURS)
 S3_SECRET = "made-up-secret"
 

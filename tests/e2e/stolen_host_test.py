@@ -15,11 +15,10 @@ from tests.lib.cluster import GATEHOUSECTL, wait_for
 
 FIRST = HOSTS[0]
 UNITS = "gatehouse-proxy gatehouse-member"
-RELEASE = "a8ed771e"  # 0.2.0, whose hosts have no revocation lists
 MAX_WRITES = 3000
 
 
-class Procedures(SetupCase):
+class ProceduresCase(SetupCase):
     def setUp(self) -> None:
         super().setUp()
         self.program("gatehouse-member", f'exec {MEMBER} "$@"')
@@ -28,8 +27,8 @@ class Procedures(SetupCase):
             (self.home / host).mkdir()
             self.addCleanup(self.sh, f"systemctl stop {UNITS}", None, host)
 
-    def apply(self, hosts: list[str], setup: str = "gatehouse-setup") -> str:
-        return "".join(self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=systemctl {setup} --install cluster/{host}.tar", host=host) for host in hosts)
+    def apply(self, hosts: list[str]) -> str:
+        return "".join(self.sh(f"GATEHOUSE_SETUP_SYSTEMCTL=systemctl gatehouse-setup --install cluster/{host}.tar", host=host) for host in hosts)
 
     def eventually(self, script: str, text: str) -> None:
         wait_for(lambda: text in self.sh(script, None), f"{text} from {script}", 60)
@@ -90,6 +89,8 @@ class Procedures(SetupCase):
         block = re.sub(r"(10|127)\.0\.0\.1", FIRST, block).replace("/etc/", f"{FIRST}/")
         return block.replace("gatehousectl service", f"gatehousectl service --proxy {FIRST}:23790")
 
+
+class Procedures(ProceduresCase):
     def check_manual(self) -> None:
         self.sh(self.block("production.md", "Users"))
         self.sh(self.block("production.md", "Operators") + "cp cluster/pki/client-ops.* .")
@@ -205,24 +206,19 @@ class Procedures(SetupCase):
             self.assertEqual([self.admits(port, f"{each}/pki/{name}") for each in ("before", "cluster")], [False, True], port)
         self.assertIn("authentication failed", self.sh("cluster/ctl --user proxy get /skydns/ < before/state/proxy-password", None))
 
-    def test_hosts_of_an_earlier_release_and_lost_keys(self) -> None:
-        programs = cluster.ROOT / f"build/previous/{RELEASE}/programs"
-        if not programs.exists():
-            self.skipTest(f"needs {programs}")
-        self.sh(f"git -C {cluster.ROOT} archive {RELEASE} packaging | tar -x; ln -s {programs}/gatehousectl packaging")
-        earlier = "packaging/gatehouse-setup"
+    def test_offline_and_lost_keys(self) -> None:
         root = pki.issue(None, *CA, days=900)
         old_ca, new_ca = (f"--ca-cert {pki.bundle([ca, root])} --ca-key {ca.key}" for ca in [pki.issue(root, *CA, days=900) for _ in range(2)])
-        self.sh(f"{earlier} --bundles cluster --backup-to $PWD/backup {old_ca} {FIRST} {EXTRA}")
-        self.apply([FIRST, EXTRA], earlier)
-        self.sh(f"{earlier} --init cluster; cluster/ctl put key kept; cp -r cluster before")
+        self.sh(f"gatehouse-setup --bundles cluster --certificate-users --backup-to $PWD/backup {old_ca} {FIRST} {EXTRA}")
+        self.apply([FIRST, EXTRA])
+        self.sh("gatehouse-setup --init cluster; cluster/ctl put key kept; cp -r cluster before")
         self.sh("mkdir offline; mv cluster/pki/*ca.key offline; gatehouse-setup --bundles cluster")
-        self.assertIn("NOT revoked", self.retire([FIRST]))
-        self.assertIn("kept no record", self.sh(f"mv offline/* cluster/pki; gatehouse-setup --bundles cluster --retire {EXTRA}"))
-        self.apply([FIRST], earlier)
-        self.sh("gatehouse-setup --bundles cluster --certificate-users")
-        self.assertIn("systemctl restart gatehouse-member", self.apply([FIRST]))
-        self.restart([FIRST], "systemctl restart gatehouse-proxy")
+        unchanged = self.files("cluster")
+        self.assertIn("cannot revoke", self.sh(f"gatehouse-setup --bundles cluster --retire {EXTRA}", 1))
+        self.assertEqual(self.files("cluster"), unchanged)
+        self.sh("mv offline/* cluster/pki")
+        self.retire([FIRST])
+        self.restart([FIRST])
         self.assertEqual(self.stolen_keys_admitted([FIRST]), {False})
         self.assertIn("ca.crl is missing", self.sh("cp -r cluster copy; rm copy/pki/ca.crl; gatehouse-setup --bundles copy", 1))
         self.assertIn("undo a revocation", self.sh(f"gatehouse-setup --bundles before; gatehouse-setup --install before/{FIRST}.tar", 1))

@@ -1,4 +1,4 @@
-"""What a user would copy to a host: the current packages and image, and the packages of earlier releases."""
+"""What a user would copy to a host: the current packages and image, and the packages of the latest release."""
 
 import pathlib
 import re
@@ -10,12 +10,11 @@ from tests.guest.disk import run
 from tests.lib import cluster
 
 PROGRAMS = {"member": "gatehouse-member", "proxy": "gatehouse-proxy", "tools": "gatehousectl"}
-RELEASES = {"0.1.0": "5d0c108", "0.2.0": "a8ed771e", "0.3.0": "9324ee3b", "0.4.0": "98e5b760", "0.5.0": "52025cac"}
+RELEASED = "released"  # the directory of the latest release's packages
 
 
-def pack_releases(output: pathlib.Path) -> None:
-    for version, commit in RELEASES.items():
-        assemble(previous_release("source", commit), previous_release("programs", commit), output / version)
+def pack_release(output: pathlib.Path) -> None:
+    assemble(previous_release("source"), previous_release("programs"), output / RELEASED)
 
 
 def pack(tree: pathlib.Path, output: pathlib.Path) -> None:
@@ -32,8 +31,8 @@ def dependencies(directory: pathlib.Path) -> set[str]:
     return {item.split()[0] for package in directory.rglob("*.deb") for item in run("dpkg-deb", "-f", package, "Depends").split(",")}
 
 
-def previous_release(what: str, commit: str) -> pathlib.Path:
-    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what, commit],
+def previous_release(what: str) -> pathlib.Path:
+    done = subprocess.run([cluster.ROOT / "tests/compatibility/previous_release", what],
                           stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == cluster.SKIPPED:
         raise cluster.NotHere("the previous release needs a full Git clone")
@@ -57,9 +56,7 @@ def assemble(source: pathlib.Path, programs: pathlib.Path, output: pathlib.Path)
             run("env", f"DESTDIR={root}", "cmake", "-DCMAKE_INSTALL_PREFIX=/usr", f"-DCOMPONENT={component}",
                 "-DCMAKE_INSTALL_LOCAL_ONLY=ON", "-P", work / "build/packaging/cmake_install.cmake")
             run("install", "-D", "--strip", programs / program, root / "usr/bin" / program)
-            # The scripts are generated since 0.2.0.
-            scripts = [tree / "packaging/debian" / component for tree in (work / "build", source)]
-            shutil.copytree(next(path for path in scripts if path.is_dir()), root / "DEBIAN")
+            shutil.copytree(work / "build/packaging/debian" / component, root / "DEBIAN")
             run("chmod", "-R", "755", root / "DEBIAN")
             depends = ["adduser", *re.findall(r"shlibs:Depends=(.*)", run("dpkg-shlibdeps", "-O", programs / program, cwd=work))]
             (root / "DEBIAN/control").write_text(

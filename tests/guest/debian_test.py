@@ -28,7 +28,7 @@ def test(options: argparse.Namespace, work: pathlib.Path) -> None:
     else:
         artifacts.pack(options.build, files)
     if "upgrade" in scenarios:
-        artifacts.pack_releases(files)
+        artifacts.pack_release(files)
     if "image" in scenarios:
         artifacts.pack_image(options.static_member.parent if options.static_member else options.build / "bin/static", files)
     guest = Guest(disk.prepare(artifacts.dependencies(files)), work)

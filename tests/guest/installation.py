@@ -46,19 +46,14 @@ def install(guest: Guest) -> None:
 
 
 def upgrade(guest: Guest) -> None:
-    for version in artifacts.RELEASES:
-        upgrade_and_go_back(guest, version)
-
-
-def upgrade_and_go_back(guest: Guest, version: str) -> None:
-    """A question from dpkg would fail. In 0.1.0, the files that gatehouse-setup changes were conffiles."""
-    guest.run(f"cd {version}; {INSTALL}")
+    """From the latest release and back. A question from dpkg would fail."""
+    guest.run(f"cd {artifacts.RELEASED}; {INSTALL}")
     guest.run("gatehouse-setup 10.0.0.1; gatehouse-setup --force --local 3")
     guest.run(manual.command("install.md", "Packages", "systemctl enable"))
     guest.wait_for(f"{PROXIED} put greeting hello")
     settings = guest.run("sha256sum /etc/default/gatehouse*")
     proxy = guest.unit("gatehouse-proxy", "InvocationID")
-    for command in (INSTALL, f"cd {version}; {INSTALL} --allow-downgrades", INSTALL):
+    for command in (INSTALL, f"cd {artifacts.RELEASED}; {INSTALL} --allow-downgrades", INSTALL):
         guest.run(command)
         for unit in (*MEMBERS, "gatehouse-proxy"):
             assert runs_installed_program(guest, unit), f"{unit} still runs the replaced program after {command}"

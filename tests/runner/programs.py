@@ -15,7 +15,6 @@ from catalog import Test
 UNCHANGED = {
     r"crash/(disk|stall)": "they inject disk faults with LD_PRELOAD, which a static program ignores",
     r"e2e/machine_sizes": "it imitates a large host with LD_PRELOAD",
-    r"compatibility/end_to_end": "the previous release's scripts expect the build directory directly above the programs",
     r"packages/.*": "each tests the programs of one way to install",
 }
 ABOUT_TLS = r"e2e/(tls|renewal|certificate_users)|ctl/connection|cluster/auth|conformance/.*-tls"

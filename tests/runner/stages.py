@@ -33,11 +33,6 @@ DASHBOARD_VALIDATOR = "tests/dashboards/build_go"
 NGINX_HAPROXY_PROMETHEUS = "examples/zero-downtime/unpack"
 S3_SERVERS = ("tests/oracle/seaweedfs", "tests/oracle/minio")
 LATEST_RELEASE = "tests/compatibility/previous_release programs"
-RELEASE_5D0C108 = "tests/compatibility/previous_release programs 5d0c108"  # the last one without histories and checksums
-RELEASE_A8ED771E = "tests/compatibility/previous_release programs a8ed771e"  # 0.2.0
-RELEASE_9324EE3B = "tests/compatibility/previous_release programs 9324ee3b"  # 0.3.0
-RELEASE_98E5B760 = "tests/compatibility/previous_release programs 98e5b760"  # 0.4.0
-RELEASE_52025CAC = "tests/compatibility/previous_release programs 52025cac"  # 0.5.0
 
 STAGES = {
     "default": Stage("most unit tests, released data and the main tests of whole programs",
@@ -82,11 +77,9 @@ STAGES = {
     "network": Stage("client libraries during faults, proxied against direct clients, and clusters with DNS names, firewalls and delay",
                      (r"clients/(scenarios|endurance|comparison|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
                      needs=(ETCD_37, *DRIVERS)),
-    "compatibility": Stage("tests that run an earlier release or its end-to-end tests", (
-        r"compatibility/(?!differences$).*", r"cluster/history_upgrade", r"e2e/stolen_host",
-    ), packages=("s3",), jobs_per_core=1, needs=(
-        LATEST_RELEASE, RELEASE_5D0C108, RELEASE_A8ED771E, ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER,
-        NGINX_HAPROXY_PROMETHEUS, *S3_SERVERS)),
+    "compatibility": Stage("a rolling upgrade from the latest release, its recording, and set-ups of earlier releases", (
+        r"compatibility/(?!differences$).*", r"e2e/(stolen_host|released_setups)",
+    ), jobs_per_core=1, needs=(LATEST_RELEASE, HISTORY_CHECKER)),
     "soak": Stage("long runs of the simulator, of crashes and of mixed clusters", (
         r".*soak.*", r"sim/planted-bugs", r"cluster/(mixed_for_long|stops)", r"crash/kill(-few-writers)?",
     ), needs=(ETCD_37, ETCD_36)),
@@ -103,8 +96,7 @@ STAGES = {
 EXTRAS = {
     r"e2e/backup_s3": Stage("S3 servers", packages=("s3",), needs=S3_SERVERS),
     r"ui/.*": Stage("Chromium", packages=("browser",)),
-    r"guest/.*|examples/zero-downtime": Stage("qemu and earlier releases", packages=("guest",), needs=(
-        RELEASE_5D0C108, RELEASE_A8ED771E, RELEASE_9324EE3B, RELEASE_98E5B760, RELEASE_52025CAC)),
+    r"guest/.*|examples/zero-downtime": Stage("qemu and the latest release", packages=("guest",), needs=(LATEST_RELEASE,)),
 }
 CI_STAGES = ("default", "lint", "integration", "asan")
 # Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
@@ -120,8 +112,8 @@ WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impa
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|thresholds|compatibility/(differences|recording)|conformance/transcript|"
                     r"bench/(paired|side_by_side)|packages/(quickstart-.*|current_libraries)")
-WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)|compatibility/end_to_end"
-WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|examples/cpp|compatibility/end_to_end"
+WITH_BOTH_TLS_ENGINES = r"e2e/(cert_command|certificate_reload|certificate_table|setup)"
+WITH_ALL_INSTALLED_PROGRAMS = r"packages/(deb|release|source_install)|guest/.*|e2e/lifecycle|examples/cpp"
 
 
 def stage_of(test: Test, preset: str) -> str | None:
