@@ -8,7 +8,6 @@
 #include "common/base/check.h"
 #include "common/base/utf8.h"
 #include "member/backup/directory_target.h"
-#include "member/backup/open_target.h"
 #include "member/settings.h"
 #include "proto/rpc.pb.h"
 
@@ -25,9 +24,6 @@ Status RaftSide::configure_backup() {
   const std::string mistake = backup::find_location_mistake(location, options_.data_dir);
   if (!mistake.empty()) {
     LOG_WARN(logger_, "backup target is probably wrong", {"target", location}, {"reason", mistake});
-  }
-  for (const std::string& reason : backup::target_warnings(options_.backup.target)) {
-    LOG_WARN(logger_, "backup ignores a setting of the S3 profile", {"reason", reason});
   }
   return Status();
 }

@@ -78,7 +78,6 @@ Status BackupReader::open(const Invocation& in, const std::string& location) {
                             " is a file, not a continuous backup. To recover keys from a snapshot, "
                             "use export --from and import, as in docs/backup.md#from-a-snapshot");
   }
-  for (const std::string& warning : backup::target_warnings({location, endpoint})) warn(warning);
   auto target = backup::open_target({location, endpoint}, choose_patience(in));
   GATEHOUSE_RETURN_IF_ERROR(target.status());
   target_ = *std::move(target);

@@ -20,7 +20,10 @@ Result<S3Config> s3_config_of_process(const TargetOptions& options) {
 
 Status check_target(const TargetOptions& options) {
   const std::string& location = options.location;
-  if (location.starts_with(kS3Scheme)) return s3_config_of_process(options).status();
+  if (location.starts_with(kS3Scheme)) {
+    const Result<S3Config> config = s3_config_of_process(options);
+    return config.ok() ? check_profile(*config) : config.status();
+  }
   // A mistyped URL must not become a relative directory.
   if (location.empty() || location.find(':') < location.find('/')) {
     return invalid_argument("expected a directory or s3://bucket/prefix");
@@ -29,12 +32,6 @@ Status check_target(const TargetOptions& options) {
     return invalid_argument("the S3 flags require a location of the form s3://bucket/prefix");
   }
   return {};
-}
-
-std::vector<std::string> target_warnings(const TargetOptions& options) {
-  if (!options.location.starts_with(kS3Scheme)) return {};
-  const Result<S3Config> config = s3_config_of_process(options);
-  return config.ok() ? find_ignored_settings(*config) : std::vector<std::string>();
 }
 
 Result<std::unique_ptr<Target>> open_target(const TargetOptions& options,

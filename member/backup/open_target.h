@@ -7,11 +7,8 @@
 
 namespace gatehouse::backup {
 
-// Checks the options and the AWS_* variables.
+// Checks the options, the AWS_* variables and the AWS profile.
 Status check_target(const TargetOptions& options);
-
-// Describes the settings of an S3 profile that the target ignores.
-std::vector<std::string> target_warnings(const TargetOptions& options);
 
 // Fails like check_target(), and does not access the target.
 Result<std::unique_ptr<Target>> open_target(const TargetOptions& options,

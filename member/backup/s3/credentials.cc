@@ -1,6 +1,9 @@
 #include "member/backup/s3/credentials.h"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
+#include <vector>
 
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
@@ -20,7 +23,6 @@ constexpr uint64_t kStsTimeoutMs = 10'000;
 constexpr uint64_t kStsBackoffMs = 250;
 constexpr int kStsAttempts = 3;
 constexpr size_t kMaxWebTokenBytes = size_t{64} << 10;
-constexpr const char* kEndpointSettings[] = {"endpoint_url", "s3.endpoint_url", "services"};
 
 Result<S3Credentials> validated_credentials(Result<S3Credentials> credentials) {
   if (!credentials.ok()) return credentials;
@@ -40,8 +42,52 @@ std::optional<S3Credentials> keys_of_profile(AwsProfile profile) {
                        profile["aws_session_token"]};
 }
 
-// Ignoring these settings would use another identity or server than the profile's author intends.
-Status check_profile_is_supported(const AwsProfile& profile, bool has_endpoint) {
+// The selected profile.
+struct ProfileFiles {
+  explicit ProfileFiles(const CredentialSettings& settings)
+      : shared(read_aws_profile(settings.credentials_file, settings.profile)),
+        configured(read_aws_profile(settings.config_file, config_section(settings.profile))) {
+    if (shared.ok()) {
+      merged = *shared;
+      name = settings.credentials_file + ", ";
+    }
+    if (configured.ok()) {
+      merged.insert(configured->begin(), configured->end());
+      name += settings.config_file + ", ";
+    }
+    name += "profile " + settings.profile;
+  }
+
+  Result<AwsProfile> shared;      // in the credentials file
+  Result<AwsProfile> configured;  // in the config file
+  AwsProfile merged;
+  std::string name;  // for errors
+};
+
+bool has_key_variables(const CredentialSettings& settings) {
+  return !settings.keys.access_key.empty() || !settings.keys.secret_key.empty();
+}
+
+// A file that exists but cannot be read may have any setting.
+Status check_profile_is_readable(const std::string& path, const Status& read) {
+  std::error_code error;
+  const bool absent =
+      read.code() == StatusCode::kNotFound || !std::filesystem::is_regular_file(path, error);
+  return absent ? Status() : read;
+}
+
+Status check_profile_has_no_server(const AwsProfile& profile) {
+  for (const std::string name : {"endpoint_url", "s3.endpoint_url", "services"}) {
+    if (profile.contains(name)) {
+      return invalid_argument(name +
+                              " is not supported; set AWS_ENDPOINT_URL to that server. To use "
+                              "Amazon S3, remove the setting or choose another AWS_PROFILE");
+    }
+  }
+  return {};
+}
+
+Status check_profile_identity(const AwsProfile& profile) {
   for (const std::string name :
        {"source_profile", "credential_source", "sso_session", "sso_start_url"}) {
     if (profile.contains(name) && !profile.contains("credential_process")) {
@@ -51,14 +97,26 @@ Status check_profile_is_supported(const AwsProfile& profile, bool has_endpoint) 
   if (profile.contains("role_arn") && !profile.contains("web_identity_token_file")) {
     return invalid_argument(
         "role_arn requires web_identity_token_file; to assume a role with keys, use "
-        "credential_process");
-  }
-  for (const std::string name : kEndpointSettings) {
-    if (profile.contains(name) && !has_endpoint) {
-      return invalid_argument(name + " is not supported; set AWS_ENDPOINT_URL");
-    }
+        "credential_process. To use the keys themselves, remove role_arn");
   }
   return {};
+}
+
+// As in the SDKs, flags and variables override the profile's server and its identity separately.
+Status check_profile_files(const S3Config& config, const ProfileFiles& files) {
+  const CredentialSettings& settings = config.credentials;
+  const bool decides_server = !config.custom_endpoint;
+  const bool decides_identity =
+      !has_key_variables(settings) && settings.web_identity.token_file.empty();
+  if (!decides_server && !decides_identity) return {};
+  GATEHOUSE_RETURN_IF_ERROR(
+      check_profile_is_readable(settings.credentials_file, files.shared.status()));
+  GATEHOUSE_RETURN_IF_ERROR(
+      check_profile_is_readable(settings.config_file, files.configured.status()));
+  Status status;
+  if (decides_server) status = check_profile_has_no_server(files.merged);
+  if (status.ok() && decides_identity) status = check_profile_identity(files.merged);
+  return status.ok() ? status : status.with_context(files.name);
 }
 
 // NotFound would be taken for a missing object.
@@ -69,31 +127,8 @@ Status credentials_error(const Status& cause) {
 
 }  // namespace
 
-std::vector<std::string> find_ignored_settings(const S3Config& config) {
-  const CredentialSettings& settings = config.credentials;
-  const Result<AwsProfile> shared = read_aws_profile(settings.credentials_file, settings.profile);
-  AwsProfile profile = shared.ok() ? *shared : AwsProfile();
-  const bool has_variables = !settings.keys.access_key.empty();
-  const bool provides_keys = !has_variables && keys_of_profile(profile).has_value();
-  const bool overridden = has_variables || !settings.web_identity.token_file.empty();
-  // The default profile may be meant for other programs, unless it provides the credentials.
-  if (!provides_keys && (!overridden || settings.profile == "default")) return {};
-  const Result<AwsProfile> configured =
-      read_aws_profile(settings.config_file, config_section(settings.profile));
-  if (configured.ok()) profile.insert(configured->begin(), configured->end());
-
-  const std::string ignored = " in profile " + settings.profile + " is ignored, and ";
-  std::vector<std::string> warnings;
-  if (provides_keys && profile.contains("role_arn")) {
-    warnings.push_back(
-        "role_arn" + ignored +
-        "its keys are used; to assume the role, replace them with credential_process");
-  }
-  for (const char* name : kEndpointSettings) {
-    if (profile.contains(name) && !config.custom_endpoint)
-      warnings.push_back(name + ignored + "Amazon S3 is used; set AWS_ENDPOINT_URL");
-  }
-  return warnings;
+Status check_profile(const S3Config& config) {
+  return check_profile_files(config, ProfileFiles(config.credentials));
 }
 
 Result<S3Credentials> S3CredentialProvider::get(uint64_t now_ms) {
@@ -113,31 +148,30 @@ bool S3CredentialProvider::reject(const S3Credentials& credentials) {
 
 Result<S3CredentialProvider::Source> S3CredentialProvider::find_source() const {
   const CredentialSettings& settings = config_.credentials;
-  if (!settings.keys.access_key.empty() || !settings.keys.secret_key.empty()) {
+  ProfileFiles files(settings);
+  GATEHOUSE_RETURN_IF_ERROR(check_profile_files(config_, files));
+  auto& [shared, configured, profile, name] = files;
+  const bool from_variables =
+      has_key_variables(settings) || !settings.web_identity.token_file.empty();
+  // The profile that was meant may name a server.
+  if (from_variables && !config_.custom_endpoint && settings.profile != "default" &&
+      profile.empty()) {
+    return invalid_argument("AWS_PROFILE: " + configured.status().message() +
+                            "; correct the variable or unset it");
+  }
+  if (has_key_variables(settings)) {
     return Source{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", settings.keys};
   }
-  // Unlike in the AWS SDKs, these keys precede a web identity. Otherwise an upgrade would change
-  // the identity of a member that has both.
-  const Result<AwsProfile> shared = read_aws_profile(settings.credentials_file, settings.profile);
-  AwsProfile profile = shared.ok() ? *shared : AwsProfile();
-  if (const auto keys = keys_of_profile(profile)) {
-    return Source{settings.credentials_file + ", profile " + settings.profile, keys};
-  }
-  if (!settings.web_identity.token_file.empty()) {
+  if (from_variables) {
     return Source{.name = "AWS_WEB_IDENTITY_TOKEN_FILE", .web_identity = settings.web_identity};
   }
-
-  const Result<AwsProfile> configured =
-      read_aws_profile(settings.config_file, config_section(settings.profile));
-  if (configured.ok()) profile.insert(configured->begin(), configured->end());
-  std::string name = shared.ok() ? settings.credentials_file + ", " : "";
-  name += (configured.ok() ? settings.config_file + ", " : "") + "profile " + settings.profile;
-  GATEHOUSE_RETURN_IF_ERROR(
-      check_profile_is_supported(profile, config_.custom_endpoint.has_value()).with_context(name));
   if (profile.contains("web_identity_token_file")) {
     return Source{.name = name + ": web_identity_token_file",
                   .web_identity = {profile["web_identity_token_file"], profile["role_arn"],
                                    profile["role_session_name"]}};
+  }
+  if (const auto keys = keys_of_profile(shared.ok() ? *shared : AwsProfile())) {
+    return Source{settings.credentials_file + ", profile " + settings.profile, keys};
   }
   if (profile.contains("credential_process")) {
     return Source{.name = name + ": credential_process", .process = profile["credential_process"]};

@@ -8,7 +8,6 @@
 #include <future>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "common/base/mutex.h"
 #include "member/backup/s3/config.h"
@@ -16,9 +15,10 @@
 
 namespace gatehouse::backup {
 
-// Warnings about a role or an endpoint in the profile that has no effect, because the credentials
-// come from variables or the credentials file. With other sources, get() fails instead.
-std::vector<std::string> find_ignored_settings(const S3Config& config);
+// Fails if the AWS SDKs would take a server or an identity from the profile that this client does
+// not support. S3CredentialProvider::get() checks the same, so no request goes elsewhere instead.
+// Files that do not exist yet pass.
+Status check_profile(const S3Config& config);
 
 class S3CredentialProvider {
  public:

@@ -78,10 +78,12 @@ TEST_F(S3CredentialsTest, SourcesMayAppearLateAndHaveAnOrder) {
   EXPECT_EQ(get(), "config");
   use_process();
   EXPECT_EQ(get(), "1");
-  config_.credentials.web_identity.token_file = directory_.file("token");
-  EXPECT_THAT(get(), testing::HasSubstr("AWS_ROLE_ARN"));
   write("credentials", "[default]\naws_access_key_id = file\naws_secret_access_key = s");
   EXPECT_EQ(get(), "file");
+  write("config", "[default]\nweb_identity_token_file = token");
+  EXPECT_THAT(get(), testing::HasSubstr("web_identity_token_file: a role is required"));
+  config_.credentials.web_identity.token_file = directory_.file("token");
+  EXPECT_THAT(get(), testing::HasSubstr("AWS_WEB_IDENTITY_TOKEN_FILE: a role is required"));
   config_.credentials.keys = {"variable", "s"};
   EXPECT_EQ(get(), "variable");
   config_.credentials.keys.session_token = "a\r\nb";
@@ -98,22 +100,41 @@ TEST_F(S3CredentialsTest, NamesUnsupportedSettings) {
   }
 }
 
-TEST_F(S3CredentialsTest, KeysOverrideARoleOrAnEndpointWithAWarning) {
+TEST_F(S3CredentialsTest, KeysDoNotOverrideTheServerOrTheIdentityOfTheirProfile) {
   const std::string keys = "[default]\naws_access_key_id = file\naws_secret_access_key = s\n";
-  for (const std::string name : {"role_arn", "endpoint_url"}) {
-    const std::string setting = name + " = x";
-    write("config", "");
-    write("credentials", keys + setting);
-    EXPECT_EQ(get(), "file");
-    EXPECT_THAT(find_ignored_settings(config_), testing::ElementsAre(testing::StartsWith(name)));
-    write("credentials", keys);
-    write("config", "[default]\n" + setting);
-    EXPECT_EQ(get(), "file");
-    EXPECT_THAT(find_ignored_settings(config_), testing::ElementsAre(testing::StartsWith(name)));
+  for (const std::string name : {"role_arn", "sso_session", "endpoint_url", "services"}) {
+    for (const bool in_config : {false, true}) {
+      write("credentials", keys + (in_config ? "" : name + " = x"));
+      write("config", in_config ? "[default]\n" + name + " = x" : "");
+      EXPECT_THAT(get(), testing::HasSubstr("profile default: " + name));
+      EXPECT_EQ(check_profile(config_).message(), get());
+    }
   }
+  EXPECT_TRUE(transport_.requests.empty());
+}
+
+TEST_F(S3CredentialsTest, VariablesOverrideTheServerAndTheIdentitySeparately) {
+  config_.credentials.keys = {"variable", "s"};
+  write("config", "[default]\nrole_arn = x");
+  EXPECT_EQ(get(), "variable");
+  write("config", "[default]\nrole_arn = x\ns3 =\n  endpoint_url = x");
+  EXPECT_THAT(get(), testing::HasSubstr("s3.endpoint_url is not supported"));
   config_.custom_endpoint.emplace();
-  EXPECT_THAT(find_ignored_settings(config_), testing::IsEmpty());
-  EXPECT_EQ(get(), "file");
+  EXPECT_EQ(get(), "variable");
+  config_.credentials.keys = {};
+  EXPECT_THAT(get(), testing::HasSubstr("role_arn requires"));
+}
+
+TEST_F(S3CredentialsTest, AProfileThatCannotBeReadDoesNotMeanAmazon) {
+  config_.credentials.keys = {"variable", "s"};
+  config_.credentials.profile = "misspelled";
+  EXPECT_THAT(get(), testing::StartsWith("AWS_PROFILE: "));
+  EXPECT_TRUE(check_profile(config_).ok()) << "the files may appear later";
+  config_.credentials.profile = "default";
+  write("config", std::string(size_t{2} << 20, '#'));  // too large
+  EXPECT_THAT(get(), testing::HasSubstr(directory_.file("config")));
+  config_.credentials.config_file = "/dev/null";
+  EXPECT_EQ(get(), "variable");
 }
 
 TEST_F(S3CredentialsTest, ASlowRefreshDelaysNoRequest) {
