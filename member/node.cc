@@ -89,9 +89,12 @@ Status Node::open_state(const autopilot::Setback& previous) {
     const WaitingPorts ports(loop, options_, environment_, reason, logger_);
     environment_.run_joiner(loop, cancel);
   };
+  const auto open_backup = [this] {
+    return environment_.open_backup_target(options_.backup.target);
+  };
   const auto admitted =
       autopilot::prepare_start(node_.disk, options_, node_.tls.peer.get(), node_.tls.dialing.get(),
-                               previous, logger_, run_joiner);
+                               previous, logger_, run_joiner, open_backup);
   GATEHOUSE_RETURN_IF_ERROR(admitted.status());
   const auto wake_writer = [this] { raft_.wake_writer(); };
   return state_.open(node_.tls.dialing.get(), wake_writer, *admitted);

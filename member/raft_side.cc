@@ -8,6 +8,7 @@
 #include "common/base/check.h"
 #include "common/base/utf8.h"
 #include "member/backup/directory_target.h"
+#include "member/bootstrap/initial_members.h"
 #include "member/settings.h"
 #include "proto/rpc.pb.h"
 
@@ -111,7 +112,7 @@ void RaftSide::start_backup() {
   std::string description = options_.name;
   for (const std::string& url : url_texts(options_.advertise_client_urls)) description += " " + url;
   backup_->start({loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl,
-                  replace_invalid_utf8(description)});
+                  replace_invalid_utf8(description), configured_cluster_id(options_)});
 }
 
 void RaftSide::start_autopilot() {

@@ -208,4 +208,13 @@ JoinStep next_step(const JoinState& state) {
   return step;
 }
 
+bool helps_to_found(const JoinState& state, const JoinStep& step) {
+  if (step.kind != Step::kAdopt) return step.kind == Step::kFound;
+  const auto has_run = [](const PeerView& peer) {
+    return peer.kind == PeerView::Kind::kMember &&
+           (peer.confirmed || !peer.history || !peer.history->record.blank);
+  };
+  return state.founder && std::ranges::none_of(state.peers, has_run);
+}
+
 }  // namespace gatehouse::autopilot

@@ -82,4 +82,7 @@ void drop_strangers(JoinState& state);
 
 JoinStep next_step(const JoinState& state);
 
+// Whether the step founds a cluster, or gives a vote to founders that have never had a majority.
+bool helps_to_found(const JoinState& state, const JoinStep& step);
+
 }  // namespace gatehouse::autopilot

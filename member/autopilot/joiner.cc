@@ -175,9 +175,7 @@ Status Joiner::read_flags() {
     GATEHOUSE_RETURN_IF_ERROR(member::compare_when_resolved(check, logger_));
   }
   founders_ = membership::initial_members(*initial, options.initial_cluster_token);
-  std::vector<uint64_t> ids(founders_.size());
-  std::ranges::transform(founders_, ids.begin(), &membership::Member::id);
-  state_.initial_cluster_id = membership::cluster_id(std::move(ids));
+  state_.initial_cluster_id = member::founded_cluster_id(founders_);
   // The cluster may know this member by another spelling of its address.
   if (own != initial->end()) {
     state_.own_urls.insert(state_.own_urls.end(), own->second.begin(), own->second.end());
@@ -348,7 +346,12 @@ void Joiner::decide() {
     drop_strangers(state);
     const auto lists_it = [&](const PeerView& peer) { return own_entry(state, peer) != nullptr; };
     if (std::ranges::any_of(state.peers, lists_it)) state_.was_listed = true;
-    take(next_step(state));
+    const JoinStep step = next_step(state);
+    if (!state.only_founds && helps_to_found(state, step)) {
+      const Status allowed = deps_.backup.poll(state.initial_cluster_id, loop_.now_ms());
+      if (!allowed.ok()) return take({JoinStep::Kind::kWait, allowed.message()});
+    }
+    take(step);
   };
   alias_finder_.find(state_.own_urls, possible_aliases(state_), on_aliases);
 }

@@ -24,6 +24,7 @@
 #include "member/autopilot/disk_guard.h"
 #include "member/autopilot/join_policy.h"
 #include "member/autopilot/poll.h"
+#include "member/bootstrap/backup_guard.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/url_lookup.h"
 #include "member/history/reports.h"
@@ -57,6 +58,7 @@ class Joiner {
   struct Deps {
     const member::Options& options;
     Disk disk;
+    member::BackupGuard& backup;  // not consulted for a sole founder
     tls::ReloadingContext* listening = nullptr;
     const tls::ReloadingContext* dialing = nullptr;
     // Set if the process may only found the cluster of this one member.

@@ -42,7 +42,11 @@ void for_each_field(Kind kind, H& header, Visit visit) {
   }
   visit(kind == Kind::kHead ? header.slot : header.changes_hash);
   visit(kind == Kind::kHead ? header.complete_ms : header.bytes);
-  visit(kind == Kind::kSegment ? header.decodes_like_etcd : header.minimum_lease_ttl);
+  if (kind == Kind::kHead) {
+    visit(header.configured_id);
+  } else {
+    visit(kind == Kind::kSegment ? header.decodes_like_etcd : header.minimum_lease_ttl);
+  }
 }
 
 std::string padded(uint64_t number) {

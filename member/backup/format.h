@@ -73,6 +73,8 @@ struct Header {
   uint64_t decodes_like_etcd = 0;  // segment: 1, or 0 if its writer decoded strictly
   uint64_t complete_ms = 0;  // head: later requests were committed after this time; 0 if unknown
   uint64_t slot = 0;         // head: selects the second heads that extend it
+  // head: the ID of the cluster that the writer's flags would found; 0 if unknown
+  uint64_t configured_id = 0;
 
   friend bool operator==(const Header&, const Header&) = default;
 };

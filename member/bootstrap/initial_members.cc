@@ -1,5 +1,6 @@
 #include "member/bootstrap/initial_members.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "member/bootstrap/discovery.h"
@@ -52,6 +53,20 @@ Result<InitialMembers> choose_initial_members(const Options& options,
       membership::member_id(initial->at(options.name), options.initial_cluster_token);
   GATEHOUSE_RETURN_IF_ERROR(check_not_bootstrapped(options, *initial, id, dialing));
   return InitialMembers{membership::initial_members(*initial, options.initial_cluster_token)};
+}
+
+uint64_t founded_cluster_id(const std::vector<membership::Member>& founders) {
+  std::vector<uint64_t> ids(founders.size());
+  std::ranges::transform(founders, ids.begin(), &membership::Member::id);
+  return membership::cluster_id(std::move(ids));
+}
+
+uint64_t configured_cluster_id(const Options& options) {
+  if (!options.discovery_srv.empty() || !options.discovery.endpoints.empty()) return 0;
+  const Result<membership::InitialCluster> initial =
+      membership::parse_initial_cluster(options.initial_cluster);
+  if (!initial.ok()) return 0;
+  return founded_cluster_id(membership::initial_members(*initial, options.initial_cluster_token));
 }
 
 std::vector<membership::Member> members_of_restart(const Options& options) {

@@ -28,6 +28,11 @@ Result<InitialMembers> choose_initial_members(const Options& options,
                                               const tls::ReloadingContext* dialing,
                                               const log::Logger& logger);
 
+// The ID of the cluster that these members found.
+uint64_t founded_cluster_id(const std::vector<membership::Member>& founders);
+// The same for the members of --initial-cluster. 0 if they are discovered.
+uint64_t configured_cluster_id(const Options& options);
+
 // Of a later start: the log knows the members, and flags count as long as there is nothing in it.
 // DNS is not asked again: a member whose first start ended that early learns from the others, as a
 // new one does.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "member/bootstrap/ask_peers.h"
+#include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/url_lookup.h"
 #include "member/membership/peer_urls.h"
 #include "member/membership/release.h"
@@ -170,6 +171,37 @@ Status check_not_bootstrapped(const Options& options, const membership::InitialC
     return member.id == id && has_served(member);
   });
   return served ? already_bootstrapped(id) : Status();
+}
+
+Status check_may_found(const Options& options, const std::vector<membership::Member>& founders,
+                       const BackupGuard& guard, const tls::ReloadingContext* dialing) {
+  const uint64_t cluster_id = founded_cluster_id(founders);
+  Status refusal = guard.check(cluster_id);
+  if (refusal.ok()) return refusal;
+  uint64_t own_id = 0;
+  std::vector<std::string> urls;
+  for (const membership::Member& each : founders) {
+    if (each.name == options.name) {
+      own_id = each.id;
+    } else {
+      urls.insert(urls.end(), each.peer_urls.begin(), each.peer_urls.end());
+    }
+  }
+  // Founders that have just started may write a backup before they publish their client URLs.
+  const auto deadline = std::chrono::steady_clock::now() + kJoinPatience;
+  while (!urls.empty() && std::chrono::steady_clock::now() < deadline) {
+    const Result<transport::Fetched> answer =
+        ask_peers(options, urls, "/members", dialing, {.needs_cluster_id = true});
+    if (!answer.ok() || answer->cluster_id != cluster_id) break;
+    const Result<std::vector<membership::Member>> running = schema::parse_members(answer->body);
+    if (!running.ok()) break;
+    for (const membership::Member& each : *running) {
+      if (each.id == own_id && has_served(each)) return already_bootstrapped(own_id);
+    }
+    if (std::ranges::any_of(*running, has_served)) return Status();
+    std::this_thread::sleep_for(kJoinRetryPause);
+  }
+  return refusal;
 }
 
 }  // namespace gatehouse::member

@@ -9,6 +9,7 @@
 #include "common/base/result.h"
 #include "common/log/log.h"
 #include "common/tls/reloading_context.h"
+#include "member/bootstrap/backup_guard.h"
 #include "member/membership/initial_cluster.h"
 #include "member/membership/members.h"
 #include "member/options/options.h"
@@ -37,6 +38,11 @@ Status check_cluster_version(const Options& options, const std::vector<std::stri
 // must not vote a second time. Members that do not answer count as not yet started.
 Status check_not_bootstrapped(const Options& options, const membership::InitialCluster& initial,
                               uint64_t id, const tls::ReloadingContext* dialing);
+
+// --initial-cluster-state=new, without the autopilot: the guard's refusal, unless this founder is
+// only late, and the others already run the cluster. Blocks, for up to 10 s longer than the guard.
+Status check_may_found(const Options& options, const std::vector<membership::Member>& founders,
+                       const BackupGuard& guard, const tls::ReloadingContext* dialing);
 
 // Gives each member of a running cluster the name of the one entry of `initial` that has the same
 // peer URLs. Fails unless that uses every entry once.

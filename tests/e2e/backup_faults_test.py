@@ -10,7 +10,7 @@ import time
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, metric, pairs, port, put, values, wait_for_backup
 from tests.lib.cluster import start_together, wait_for
-from tests.lib.s3_server import S3Server
+from tests.lib.s3_server import S3Server, error
 
 
 def leads(member):
@@ -131,9 +131,86 @@ class Histories(backup_support.Case):
         put(member, "k")
         member.stop()
         shutil.rmtree(member.data_dir)
+        self.found_without_backup(member)
         member.start()
         wait_for_backup(member, 1)
         self.assertIn("empty cluster; choose one with --generation", self.restore(member, code=1))
+
+
+class Founding(backup_support.Case):
+    def wipe(self, *members):
+        for member in members:
+            member.kill()
+            shutil.rmtree(member.data_dir)
+
+    def assert_refuses(self, member, reason):
+        member.spawn()
+        self.assertEqual(member.process.wait(60), 1)
+        self.assertRegex(member.log(), reason)
+        self.assertFalse((member.data_dir / "member").exists())
+
+    def test_the_autopilot_waits_until_the_backup_is_restored(self):
+        members = self.members(3, "--autopilot")
+        start_together(*members)
+        wait_for_backup(members[0], put(members[0], "k"))
+        self.wipe(members[0])
+        members[0].start()  # one alone rejoins
+        self.wipe(*members)
+        for member in members:
+            member.spawn()
+        for member in members:
+            reason = self.assert_logs(member, "over its own backup", 30)
+            self.assertRegex(reason, f"gatehousectl backup restore {self.target}.*another --backup-to")
+            self.assertFalse((member.data_dir / "member").exists())
+        self.assertIn("over its own backup", self.ctl(members[0], "doctor", code=1))
+        for member in members:
+            self.restore(member)
+        start_together(*members)
+        self.assertEqual(values(members[0]), {"k": "v"})
+
+    def test_founders_without_the_autopilot_stop_unless_they_are_only_late(self):
+        *early, late = members = self.members(3)
+        start_together(*early)
+        wait_for_backup(early[0], put(early[0], "k"))
+        late.start()
+        self.wipe(*members)
+        for member in members:
+            self.assert_refuses(member, "over its own backup")
+        for member in members:
+            member.argv.append(f"--backup-to={self.target}-2")
+        start_together(*members)
+        self.assertEqual(values(late), {})
+
+    def test_a_late_founder_with_the_autopilot_joins(self):
+        *early, late = self.members(3)
+        start_together(*early)
+        wait_for_backup(early[0], put(early[0], "k"))
+        late.argv.append("--autopilot")
+        late.start()
+        self.assertEqual(values(late), {"k": "v"})
+
+    def test_the_backup_of_a_restored_cluster_is_its_own_and_that_of_another_is_not(self):
+        self.member().stop()
+        (restored,) = self.members(1)
+        self.restore(restored)
+        restored.start()
+        wait_for_backup(restored, put(restored, "k"))
+        self.wipe(restored)
+        self.assert_refuses(restored, "over its own backup")
+        self.member()
+
+    def test_no_cluster_is_founded_while_the_target_cannot_be_read(self):
+        server = S3Server()
+        self.addCleanup(server.stop)
+        self.target, self.environment = "s3://backups", server.environment
+        server.fault = lambda request, body: error(403, "AccessDenied")
+        (member,) = self.members(1)
+        self.assert_refuses(member, "before it can tell.*AccessDenied")
+        (member,) = self.members(1, "--autopilot")
+        member.spawn()
+        self.assertIn("AccessDenied", self.assert_logs(member, "before it can tell", 30))
+        server.fault = lambda request, body: None
+        wait_for(member.healthy, "the founding")
 
 
 class Targets(backup_support.Case):

@@ -103,6 +103,7 @@ class Health(backup_support.Case):
         self.target = "s3://backups"
         self.environment = {**server.environment, **dict.fromkeys(keys, ""), "AWS_SHARED_CREDENTIALS_FILE": str(file)}
         (member,) = self.members(1)
+        self.found_without_backup(member)
         member.start()
         revision = put(member, "k")
         self.assertIn(str(file), self.assert_logs(member, "backup failed"))

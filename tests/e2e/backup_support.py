@@ -80,6 +80,13 @@ class Case(support.Case):
             wait_for_backup(member, 1)
         return member
 
+    def found_without_backup(self, member):
+        """Creates its cluster and stops it, for a target that a first start would refuse."""
+        member.argv.append("--backup-to=")
+        member.start()
+        member.stop()
+        member.argv.pop()
+
     def tool(self, *words, code=0):
         """Returns stdout followed by stderr."""
         variables = [f"{name}={value}" for name, value in self.environment.items()]

@@ -32,6 +32,7 @@ class S3Client(backup_support.Case):
 
     def test_late_credentials_and_reused_connections(self) -> None:
         (member,) = self.members(1)
+        self.found_without_backup(member)
         start_together(member)
         self.assertIn(f"{self.files}/credentials", self.assert_logs(member, "no S3 credentials"))
         self.write("credentials", '[etcd]\r\naws_access_key_id = "test-key" # new\r\naws_secret_access_key = test-secret', "utf-16")
@@ -39,10 +40,15 @@ class S3Client(backup_support.Case):
             wait_for_backup(member, put(member, "k"))
         self.assertLessEqual(self.server.connections, 4)
 
-    def test_a_role_beside_keys_causes_a_warning(self) -> None:
+    def test_a_role_beside_keys_is_refused(self) -> None:
         self.write("credentials", "[etcd]\naws_access_key_id = test-key\naws_secret_access_key = test-secret\nrole_arn = a:b")
-        self.assert_logs(self.member(), "role_arn in profile etcd is ignored")
-        self.assertIn("role_arn in profile etcd is ignored", self.tool("backup", "list", self.target))
+        for check in (["--check-config"], []):
+            (member,) = self.members(1, *check)
+            member.spawn()
+            self.assertEqual(member.process.wait(30), 1)
+            self.assertIn("profile etcd: role_arn requires", member.log())
+        self.assertIn("profile etcd: role_arn requires", self.tool("backup", "list", self.target, code=1))
+        self.assertEqual(self.server.requests, [])
 
     def test_a_lost_segment_that_only_a_second_head_names(self) -> None:
         self.environment.update(self.server.environment)
@@ -103,6 +109,7 @@ class S3Client(backup_support.Case):
     def test_a_hanging_process_delays_neither_clients_nor_shutdown(self) -> None:
         self.write("config", f"[profile etcd]\ncredential_process = sh -c 'touch {self.files}/started; sleep 60'")
         (member,) = self.members(1)
+        self.found_without_backup(member)
         start_together(member)
         wait_for((self.files / "started").exists, "the process")
         put(member, "k")

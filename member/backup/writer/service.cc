@@ -232,7 +232,8 @@ class ThreadedService final : public Service, private Source {
             .member_ids = std::move(ids),
             .history = cluster.history(),
             .description = deps_->description,
-            .confirmed_ms = confirmed};
+            .confirmed_ms = confirmed,
+            .configured_id = deps_->configured_id};
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }

@@ -38,6 +38,7 @@ class Service {
     // The configured name and client URLs. At first, the stored ones may be those of a copied
     // member.
     std::string description;
+    uint64_t configured_id = 0;  // see Header
   };
 
   using OpenTarget = std::function<Result<std::unique_ptr<Target>>(const TargetOptions&)>;

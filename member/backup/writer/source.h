@@ -25,6 +25,7 @@ struct MemberState {
   etcd::History history;
   std::string description;    // its name and client URLs, which tell copies of a volume apart
   uint64_t confirmed_ms = 0;  // applied_index includes all that was committed before this time
+  uint64_t configured_id = 0;  // see Header
 };
 
 class Source {

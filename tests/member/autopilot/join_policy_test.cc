@@ -49,6 +49,23 @@ TEST_F(JoinPolicyTest, OneOutdatedWitnessDoesNotProveAnIdUnused) {
   EXPECT_EQ(next(), Step::kWait);
 }
 
+TEST_F(JoinPolicyTest, AVoteForFoundersWithoutAMajorityHelpsToFound) {
+  const auto helps = [this] { return helps_to_found(state_, next_step(state_)); };
+  EXPECT_FALSE(helps());
+  b_.kind = c_.kind = Peer::kBlank;
+  EXPECT_TRUE(helps());
+  run(b_, false);
+  state_.initial_cluster_id = b_.cluster_id;
+  b_.history.emplace().record.blank = true;
+  ASSERT_EQ(next(), Step::kAdopt);
+  EXPECT_TRUE(helps());
+  b_.confirmed = true;
+  EXPECT_FALSE(helps());
+  b_.confirmed = b_.history->record.blank = false;
+  ASSERT_EQ(next(), Step::kAdopt);
+  EXPECT_FALSE(helps());
+}
+
 // Otherwise a new cluster of five could stop at two members.
 TEST_F(JoinPolicyTest, AFounderWithAnEmptyLogHidesNothing) {
   run(b_, false);

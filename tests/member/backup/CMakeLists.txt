@@ -1,5 +1,5 @@
 gatehouse_test(test_member_backup
-  SOURCES format_test.cc log_shipper_test.cc model_test.cc replayer_test.cc retention_test.cc
+  SOURCES format_test.cc log_shipper_test.cc model_test.cc own_backup_test.cc replayer_test.cc retention_test.cc
   DEPS member_backup common_codec common_sim)
 
 gatehouse_test(test_member_backup_s3

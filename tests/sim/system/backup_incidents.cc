@@ -15,16 +15,26 @@ void forbid_for(Deployment& deployment, const std::string& what,
   if (deployment.wait_until(for_ms, condition)) deployment.world().kernel.fail_safety(what);
 }
 
-// All members start on empty directories, and are written to beyond the former revision.
-void start_empty_cluster(Deployment& deployment) {
-  World& world = deployment.world();
+void wipe_all(Deployment& deployment) {
   deployment.dismiss_clients();
-  for (MemberHost& member : world.members) {
+  for (MemberHost& member : deployment.world().members) {
     deployment.kill(member);
     member.replace_disk(empty_disk());
   }
+}
+
+// The wiped members found a cluster without --backup-to. They are restarted with it, and are
+// written to beyond the former revision.
+void start_empty_cluster(Deployment& deployment) {
+  World& world = deployment.world();
   const auto revision = static_cast<uint64_t>(world.history().revision());
   world.ledger.restore(1);
+  for (MemberHost& member : world.members) {
+    deployment.start(member, /*join=*/false, {"--backup-to="});
+  }
+  deployment.require("an empty cluster",
+                     [&] { return std::ranges::all_of(world.members, &MemberHost::ready); });
+  for (MemberHost& member : world.members) deployment.kill(member);
   deployment.repair();
   deployment.write_directly(revision + 50);
 }
@@ -54,6 +64,7 @@ void copied_backup_flag(Deployment& deployment) {
   deployment.wait(5000);
   const auto kept = snapshots_kept(deployment.world().bucket);
   deployment.add_member_flags({"--initial-cluster-token=test", "--backup-retention=1s"});
+  wipe_all(deployment);
   start_empty_cluster(deployment);
   forbid_for(deployment, "another cluster pruned the backup", std::not_fn(kept));
 }
@@ -64,6 +75,12 @@ void all_volumes_lost(Deployment& deployment) {
   for (const backup::Generation& generation : catalog_of(bucket.objects())) {
     if (!generation.snapshots.empty()) heads.push_back(backup::head_path(generation.name));
   }
+  wipe_all(deployment);
+  auto& members = deployment.world().members;
+  for (MemberHost& member : members) deployment.start(member, /*join=*/false, {"--autopilot"});
+  forbid_for(deployment, "a cluster was founded over its own backup",
+             [&] { return std::ranges::any_of(members, &MemberHost::running); });
+  for (MemberHost& member : members) deployment.kill(member);
   start_empty_cluster(deployment);
   const auto exists = [&](const std::string& path) { return bucket.objects().contains(path); };
   const auto deleted = [&] { return std::ranges::none_of(heads, exists); };
