@@ -1,4 +1,5 @@
-# The members. Each keeps its name, volume and DNS name, whichever node it runs on. See docs/kubernetes.md.
+# The members. Each keeps its name, volume and DNS name, whichever node it runs on. make-certificates prepares
+# their Secrets. See docs/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -68,24 +69,36 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
             - {name: ETCD_DATA_DIR, value: /var/lib/etcd/data}
-            - {name: ETCD_LISTEN_CLIENT_URLS, value: "http://[::]:2379"}
-            - {name: ETCD_LISTEN_PEER_URLS, value: "http://[::]:2380"}
+            - {name: ETCD_LISTEN_CLIENT_URLS, value: "https://[::]:2379"}
+            - {name: ETCD_LISTEN_PEER_URLS, value: "https://[::]:2380"}
             - {name: ETCD_LISTEN_METRICS_URLS, value: "http://[::]:2381"}  # probes have no client certificate
-            - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "http://$(ETCD_NAME).gatehouse-member.$(NAMESPACE).svc:2379"}
-            - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "http://$(ETCD_NAME).gatehouse-member:2380"}
+            - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "https://$(ETCD_NAME).gatehouse-member.$(NAMESPACE).svc:2379"}
+            - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "https://$(ETCD_NAME).gatehouse-member:2380"}
             # The first three pods create the cluster. Further pods, and pods that lost their volume, join it.
             # Neither list changes with the number of replicas.
             - {name: ETCD_AUTOPILOT, value: "true"}
             - name: ETCD_JOIN
               value: >-
-                http://gatehouse-member-0.gatehouse-member:2380,http://gatehouse-member-1.gatehouse-member:2380,http://gatehouse-member-2.gatehouse-member:2380
+                https://gatehouse-member-0.gatehouse-member:2380,https://gatehouse-member-1.gatehouse-member:2380,https://gatehouse-member-2.gatehouse-member:2380
             - name: ETCD_INITIAL_CLUSTER
               value: >-
-                gatehouse-member-0=http://gatehouse-member-0.gatehouse-member:2380,gatehouse-member-1=http://gatehouse-member-1.gatehouse-member:2380,gatehouse-member-2=http://gatehouse-member-2.gatehouse-member:2380
+                gatehouse-member-0=https://gatehouse-member-0.gatehouse-member:2380,gatehouse-member-1=https://gatehouse-member-1.gatehouse-member:2380,gatehouse-member-2=https://gatehouse-member-2.gatehouse-member:2380
             - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: gatehouse}
             - {name: ETCD_INITIAL_CLUSTER_STATE, value: new}
             - {name: ETCD_AUTO_COMPACTION_MODE, value: periodic}
             - {name: ETCD_AUTO_COMPACTION_RETENTION, value: 1h}
+            - {name: ETCD_CERT_FILE, value: /etc/gatehouse/member/tls.crt}
+            - {name: ETCD_KEY_FILE, value: /etc/gatehouse/member/tls.key}
+            - {name: ETCD_TRUSTED_CA_FILE, value: /etc/gatehouse/member/ca.crt}
+            - {name: ETCD_CLIENT_CERT_AUTH, value: "true"}
+            - {name: ETCD_PEER_CERT_FILE, value: /etc/gatehouse/peer/tls.crt}
+            - {name: ETCD_PEER_KEY_FILE, value: /etc/gatehouse/peer/tls.key}
+            - {name: ETCD_PEER_TRUSTED_CA_FILE, value: /etc/gatehouse/peer/ca.crt}
+            - {name: ETCD_PEER_CLIENT_CERT_AUTH, value: "true"}
+            # For `kubectl exec POD -- gatehousectl`.
+            - {name: ETCDCTL_CERT, value: /etc/gatehouse/member/tls.crt}
+            - {name: ETCDCTL_KEY, value: /etc/gatehouse/member/tls.key}
+            - {name: ETCDCTL_CACERT, value: /etc/gatehouse/member/ca.crt}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -115,6 +128,13 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}
+            - {name: member-tls, mountPath: /etc/gatehouse/member, readOnly: true}
+            - {name: peer-tls, mountPath: /etc/gatehouse/peer, readOnly: true}
+      volumes:
+        - name: member-tls
+          secret: {secretName: gatehouse-member-tls}
+        - name: peer-tls
+          secret: {secretName: gatehouse-peer-tls}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -1,5 +1,4 @@
-# One proxy on every node. Pods reach the proxy of their own node at gatehouse-proxy:23790, or at port 23790 of
-# status.hostIP.
+# One proxy on every node. Pods reach the proxy of their own node at https://gatehouse-proxy:23790.
 apiVersion: v1
 kind: Service
 metadata:
@@ -70,12 +69,17 @@ spec:
             - {name: GATEHOUSE_PROXY_ENDPOINTS_AUTO_SYNC_INTERVAL, value: 15s}  # finds added members
             - {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: 256MiB}  # at most half of the memory limit
             - {name: GATEHOUSE_PROXY_DATA_DIR, value: /var/lib/gatehouse-proxy}
-            - name: HOST_IP
-              valueFrom:
-                fieldRef: {fieldPath: status.hostIP}
-            - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "$(HOST_IP):23790"}
+            - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "https://gatehouse-proxy.$(NAMESPACE).svc:23790"}
+            # Toward the members.
+            - {name: GATEHOUSE_PROXY_CERT, value: /etc/gatehouse/proxy/tls.crt}
+            - {name: GATEHOUSE_PROXY_KEY, value: /etc/gatehouse/proxy/tls.key}
+            - {name: GATEHOUSE_PROXY_CACERT, value: /etc/gatehouse/proxy/ca.crt}
+            # Toward the clients, which need a certificate here as they do at a member.
+            - {name: GATEHOUSE_PROXY_CERT_FILE, value: /etc/gatehouse/proxy/tls.crt}
+            - {name: GATEHOUSE_PROXY_KEY_FILE, value: /etc/gatehouse/proxy/tls.key}
+            - {name: GATEHOUSE_PROXY_TRUSTED_CA_FILE, value: /etc/gatehouse/proxy/ca.crt}
           ports:
-            - {name: client, containerPort: 23790, hostPort: 23790}
+            - {name: client, containerPort: 23790}
             - {name: metrics, containerPort: 23791}
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
@@ -95,5 +99,8 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: state, mountPath: /var/lib/gatehouse-proxy}
+            - {name: proxy-tls, mountPath: /etc/gatehouse/proxy, readOnly: true}
       volumes:
         - {name: state, emptyDir: {}}
+        - name: proxy-tls
+          secret: {secretName: gatehouse-proxy-tls}

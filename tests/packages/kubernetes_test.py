@@ -58,7 +58,7 @@ class Manifests(workloads.Case):
             self.kubectl("create", "--validate=strict", "--dry-run=server", "-f", misspelled)
         self.kubectl("create", "namespace", "strict")
         self.kubectl("label", "namespace/strict", "pod-security.kubernetes.io/warn=restricted")
-        self.kubectl("apply", "-n", "strict", "--warnings-as-errors", "-f", MANIFESTS / "members.yaml")
+        self.kubectl("apply", "-n", "strict", "--warnings-as-errors", "-f", MANIFESTS)  # a hostPort is not restricted
 
         self.kubectl("apply", "--validate=strict", "-f", MANIFESTS)
         for workload in map(self.get, (MEMBERS, PROXIES)):
@@ -67,37 +67,41 @@ class Manifests(workloads.Case):
             self.assertTrue(service["publishNotReadyAddresses"])
             self.assertFalse(template["spec"]["enableServiceLinks"])
             self.assertTrue(template["spec"]["securityContext"]["runAsNonRoot"])
-            self.assertEqual(template["spec"]["containers"][0]["imagePullPolicy"], "IfNotPresent")
+            (container,) = template["spec"]["containers"]
+            self.assertEqual(container["imagePullPolicy"], "IfNotPresent")
+            self.assertTrue(any(each["name"].endswith("_TRUSTED_CA_FILE") for each in container["env"]))
+            self.assertEqual(service["type"], "ClusterIP")
         members = self.get(MEMBERS)["spec"]
         self.assertEqual(members["podManagementPolicy"], "Parallel")
         self.assertEqual(self.get("pdb/gatehouse-member")["spec"]["selector"], members["selector"])
 
-    def test_plain(self):
+    def test_plaintext(self):
         self.check_objects()
+        self.apply("plaintext")
         self.start_cluster()
         budget, limit = (int(re.fullmatch(r"(\d+)MiB?", size)[1]) for size in (
             self.proxy.container.environment["GATEHOUSE_PROXY_MIRROR_MAX_BYTES"],
             self.proxy.spec["resources"]["limits"]["memory"]))
         self.assertLessEqual(2 * budget, limit)
-        ids = self.grow_and_repair()
+        ids = self.grow_and_repair("plaintext")
         for ordinal in (4, 3):
-            self.apply(replicas=ordinal)
+            self.apply("plaintext", replicas=ordinal)
             containers.stop(self.pods.pop(ordinal).daemon)
             self.ctl("member", "remove", f"{ids[ordinal]:x}")
             self.settle(f"removed-{ordinal}")
 
-    def test_overlays(self):
-        run(MANIFESTS / "tls/make-certificates", self.work / "pki", "default")
+    def test_default_with_a_backup(self):
+        run(MANIFESTS / "make-certificates", self.work / "pki", "default")
         for secret in (self.work / "pki").glob("*-tls"):
             self.kubectl("create", "secret", "generic", secret.name, f"--from-file={secret}")
         s3 = s3_server.S3Server(address=(containers.GATEWAY, 0))
         self.addCleanup(s3.stop)
         self.kubectl("create", "secret", "generic", "gatehouse-backup", f"--from-literal=ETCD_BACKUP_TO=s3://{s3.bucket}/prod",
                      *(f"--from-literal={name}={value}" for name, value in s3.environment.items()))
-        self.apply("tls", "backup")
+        self.apply("backup")
         client = "/client/pki/gatehouse-client-tls"
         self.start_cluster(f"--cacert={client}/ca.crt", f"--cert={client}/tls.crt", f"--key={client}/tls.key")
-        self.grow_and_repair("tls", "backup")
+        self.grow_and_repair("backup")
         for endpoint in ("gatehouse-proxy:23790", "gatehouse-member:2379"):
             get = ("etcdctl", f"--endpoints={endpoint}", "get", "step/created")
             self.assertIn("done", self.client.run(*get, *self.client_flags))
@@ -107,12 +111,10 @@ class Manifests(workloads.Case):
 
     def lose_everything_and_restore(self):
         self.lose_everything()
-        edited = self.work / "restore.yaml"
-        edited.write_text((MANIFESTS / "backup/restore.yaml").read_text().replace("http://", "https://"))
-        self.kubectl("create", "--validate=strict", "-f", edited)
+        self.kubectl("create", "--validate=strict", "-f", MANIFESTS / "backup/restore.yaml")
         job = self.start_pod("restore", self.get("job/gatehouse-restore")["spec"]["template"]["spec"])
         self.assertEqual(job.daemon.process.wait(120), 0)
-        self.apply("tls", "backup")
+        self.apply("backup")
         for ordinal in (2, 1, 0):  # the empty pods must wait for the one with the data
             self.start_member(ordinal)
         self.settle("restored")

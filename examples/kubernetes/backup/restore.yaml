@@ -32,7 +32,7 @@ spec:
           envFrom:
             - secretRef: {name: gatehouse-backup}
           env:
-            - {name: PEER_URL, value: "http://gatehouse-member-0.gatehouse-member:2380"}  # https with the TLS overlay
+            - {name: PEER_URL, value: "https://gatehouse-member-0.gatehouse-member:2380"}  # http with the plaintext overlay
           command:  # add --to-time or --to-revision for an earlier state
             - gatehousectl
             - backup
