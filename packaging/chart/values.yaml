@@ -27,7 +27,7 @@ member:
   storage: 8Gi  # at least three times the quota plus 2Gi
   storageClass: ""
   compactionRetention: 1h
-  initialClusterState: new  # with "existing", pods that have all lost their volumes never form an empty cluster
+  initialClusterState: new  # only where no hooks run, as with `helm template`: set "existing" after the first rollout
   spread:  # DoNotSchedule or ScheduleAnyway
     nodes: DoNotSchedule
     zones: ScheduleAnyway  # DoNotSchedule excludes nodes without a zone label

@@ -10,7 +10,7 @@ from tests.lib import cluster
 from tests.packages import containers, controllers
 from tests.packages.chroot import run
 
-RELEASE = "9324ee3b"  # 0.3.0
+RELEASE = (cluster.ROOT / "tests/lib/latest_release").read_text().strip()
 UNPACK_RELEASE = f"mkdir old; git -c safe.directory='*' -C {cluster.ROOT} archive {RELEASE} packaging/chart dashboards | tar -xC old"
 WAIT = "--wait --wait-for-jobs"
 UPGRADE = "helm upgrade gatehouse packaging/chart --reuse-values"
@@ -72,30 +72,46 @@ class Procedures(controllers.Case):
         self.assertGreaterEqual(int(answer["header"]["revision"]), revision + 10**9)
         self.assertRegex(self.shell(f"{CTL} doctor || true"), "(?s)3 of 3 voters healthy.*ok +trust.*ok +authentication")
 
+    def unpack_release(self) -> str:
+        """Returns the tag of its image."""
+        self.shell(UNPACK_RELEASE)
+        return yaml.safe_load((self.work / "old/packaging/chart/Chart.yaml").read_text())["appVersion"] + "-nonroot"
+
     def test_a_pinned_image_gets_the_released_pods(self) -> None:
         def pods(chart: str, values: str) -> dict[str, dict]:
             objects = yaml.safe_load_all(self.shell(f"helm template gatehouse {chart} --set proxy.enabled=true,{values} 2>/dev/null"))
             return {each["kind"]: each["spec"]["template"] for each in objects if each and "template" in each.get("spec", {})}
 
-        self.shell(UNPACK_RELEASE)
-        for values in ("image.tag=0.3.0-nonroot", "image.tag=stable,auth.shellImage=registry.example/busybox"):
-            released = pods("old/packaging/chart", values)
-            # The one correction: released charts advertised a proxy that serves TLS without a scheme.
-            (url,) = (each for each in released["DaemonSet"]["spec"]["containers"][0]["env"]
-                      if each["name"] == "GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL")
-            url["value"] = "https://" + url["value"]
-            self.assertEqual(pods("packaging/chart", values), released)
+        self.unpack_release()
+        # With the state "new", the members also read the record of the first start.
+        for values in ("image.tag=stable,auth.shellImage=", "image.tag=stable,auth.shellImage=registry.example/busybox"):
+            pinned = f"{values},member.initialClusterState=existing"
+            self.assertEqual(pods("packaging/chart", pinned), pods("old/packaging/chart", pinned))
         for values in ("image.tag=", f"image.tag={self.version}-nonroot", "image.tag=stable,auth.shellImage="):
             self.assertNotIn("initContainers", pods("packaging/chart", values)["Job"]["spec"])
 
+    def test_members_that_lose_all_volumes_found_no_second_cluster(self) -> None:
+        self.assertNotIn("helm.sh/hook", self.shell("helm template gatehouse packaging/chart"))  # they would be applied at once
+        install = "helm install gatehouse packaging/chart"
+        self.shell(f"{install}; {CTL} put key lost; kubectl label pod gatehouse-member-{{0,1,2}} down=true")
+        self.shell("kubectl delete pvc data-gatehouse-member-{0,1,2}; kubectl label pod gatehouse-member-{0,1,2} down-")
+        for ordinal in range(3):
+            member = self.running[f"gatehouse-member-{ordinal}"].daemon
+            self.wait(member, lambda member=member: "no member with data answers" in member.log())
+        self.shell(blocks("Restore")[0])
+        self.refuses(install, "restore.enabled.*delete secret gatehouse-started")
+        self.assertNotIn("lost", self.shell(f"{blocks('Start again')[0]}{install} {WAIT}; {CTL} get key"))
+        self.assertIn("gatehouse-started", self.secrets())
+
     def test_upgrades(self) -> None:
-        run("umoci", "tag", "--image", f"{self.layout}:{self.version}-nonroot", "0.3.0-nonroot")  # stands in for the released image
-        self.shell(f"{UNPACK_RELEASE}\n"
-                   f"helm install gatehouse old/packaging/chart -f old/packaging/chart/values.yaml --set 'tls.clients={{app}}' {WAIT}\n"
+        for tag in {self.unpack_release(), "pinned"} - {f"{self.version}-nonroot"}:  # these stand in for the released image
+            run("umoci", "tag", "--image", f"{self.layout}:{self.version}-nonroot", tag)
+        self.shell(f"helm install gatehouse old/packaging/chart -f old/packaging/chart/values.yaml --set 'tls.clients={{app}}' {WAIT}\n"
                    f"{CTL} put key kept")
-        secrets, first = self.secrets(), self.running["gatehouse-member-0"]
-        self.shell(f"helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values --set image.tag=0.3.0-nonroot {WAIT}")
-        self.assertIs(self.running["gatehouse-member-0"], first)
+        secrets = self.secrets() | {"gatehouse-started": {"state": base64.b64encode(b"existing").decode()}}
+        self.shell(f"helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values --set image.tag=pinned,auth.shellImage= {WAIT}")
+        first = self.running["gatehouse-member-0"]
+        self.assertEqual(first.container.environment["ETCD_INITIAL_CLUSTER_STATE"], "existing")
         self.shell(f"{UPGRADE} --set image.tag= {WAIT}")
         self.assertIsNot(self.running["gatehouse-member-0"], first)
         self.assertEqual(self.secrets(), secrets)

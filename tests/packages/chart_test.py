@@ -30,8 +30,9 @@ class Chart(workloads.Case):
                    env={"HOME": str(self.work), "KUBECONFIG": f"{self.node}/etc/kubernetes/super-admin.conf"})
 
     def deploy(self, *values, chart=CHART):
-        """The API server warns about unknown fields and about pods that are not restricted."""
-        output = self.helm("upgrade", "--install", "--reuse-values", "gatehouse", chart, *(f"--set={value}" for value in values))
+        """The API server warns about unknown fields and about pods that are not restricted. Nothing here would run a hook's Job."""
+        output = self.helm("upgrade", "--install", "--reuse-values", "--no-hooks", "gatehouse", chart,
+                           *(f"--set={value}" for value in values))
         self.assertNotRegex(output, "(?i)warning|unknown field")
 
     def refuses(self, value, reason):
@@ -131,6 +132,10 @@ class Chart(workloads.Case):
         self.deploy(*values)
         self.start_secured()
         self.lose_everything()
+        for pod in [self.start_member(ordinal) for ordinal in range(3)]:
+            self.wait(pod.daemon, lambda pod=pod: "over its own backup" in pod.daemon.log())
+        for ordinal in range(3):
+            containers.stop(self.pods.pop(ordinal).daemon)
         verify = self.get("cronjob/gatehouse-backup-verify")["spec"]["jobTemplate"]
         self.finish(self.start_pod("verify", verify["spec"]["template"]["spec"]))
         self.helm("uninstall", "gatehouse")
@@ -211,7 +216,7 @@ class Chart(workloads.Case):
         self.check_access()
         self.check_monitoring()
 
-        self.helm("upgrade", "gatehouse", CHART, "--set=tls.source=secrets,proxy.enabled=true",
+        self.helm("upgrade", "--no-hooks", "gatehouse", CHART, "--set=tls.source=secrets,proxy.enabled=true",
                   *(f"--set=tls.secrets.{name}=own-{name}" for name in ("peer", "member", "root", "proxy")))
         self.assertEqual(self.objects("certificates"), {})
         self.assertEqual({volume["name"]: volume["secret"]["secretName"] for workload in (MEMBERS, PROXIES)
@@ -231,7 +236,9 @@ class Chart(workloads.Case):
         admitted = {rule["ports"][0]["port"]: rule["from"] for rule in policy["ingress"]}
         self.assertEqual((policy["podSelector"], admitted[2380]), (members["selector"], [own]))
         (job,) = self.objects("jobs").values()
-        for labels, expected in ((job["spec"]["template"]["metadata"]["labels"], True), ({"gatehouse-client": "true"}, True), ({}, False)):
+        (hook,) = (each for each in yaml.safe_load_all(self.helm("get", "hooks", "gatehouse")) if each and each["kind"] == "Job")
+        jobs = [(each["spec"]["template"]["metadata"]["labels"], True) for each in (job, hook)]
+        for labels, expected in (*jobs, ({"gatehouse-client": "true"}, True), ({}, False)):
             self.assertEqual(any(peer["podSelector"]["matchLabels"].items() <= labels.items() for peer in admitted[2379]), expected)
 
     def test_values(self):
@@ -259,7 +266,7 @@ class Chart(workloads.Case):
         (self.work / "values.json").write_text(json.dumps({
             "tls": {"enabled": False}, "auth": {"enabled": False}, "proxy": {"enabled": True},
             "member": {"quota": "256Mi", "env": {"ETCD_MAX_REQUEST_BYTES": 4000000}}}))
-        self.helm("install", "gatehouse", CHART, "--values", self.work / "values.json")
+        self.helm("install", "--no-hooks", "gatehouse", CHART, "--values", self.work / "values.json")
         self.start_cluster()
         self.settle("created")
         self.assertEqual(self.pods[0].spec["resources"]["limits"], {"memory": "1Gi"})

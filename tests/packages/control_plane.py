@@ -142,6 +142,8 @@ class Case(containers.Case):
             if "value" in entry:
                 value = expand(entry["value"], variables)
             elif reference := entry["valueFrom"].get("secretKeyRef"):
+                if reference.get("optional") and not self.kubectl("get", "secret", reference["name"], "--ignore-not-found"):
+                    continue
                 value = self.secret(reference["name"])[reference["key"]]
             else:
                 value = fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]

@@ -54,6 +54,17 @@
   {{- end }}
 {{- end }}
 
+{{- /* The members would wait for data that no longer exists. */}}
+{{- if and (not $installed) (not .Values.restore.enabled) (lookup "v1" "Secret" .Release.Namespace (print $name "-started")) }}
+  {{- $hasVolume := false }}
+  {{- range until 9 }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-member-%d" $name .) }}{{ $hasVolume = true }}{{ end }}
+  {{- end }}
+  {{- if not $hasVolume }}
+    {{- fail (printf "this cluster has run before, and its volumes are gone. Restore it with restore.enabled, as in docs/reference/helm.md#restore. To start again with an empty cluster, run `kubectl -n %s delete secret %s-started`, and choose another backup.to if it had one" .Release.Namespace $name) }}
+  {{- end }}
+{{- end }}
+
 {{- with $installed }}
   {{- if ne (dig "annotations" "gatehouse/scheme" "" .metadata) (include "gatehouse.scheme" $) }}
     {{- fail "tls.enabled cannot be changed, because the members store their peer URLs. If the volumes were made with the value that you are now setting, uninstall, which keeps them, and install again. Otherwise move the data with a snapshot" }}
@@ -112,7 +123,7 @@
 {{- else if or .Values.restore.from .Values.restore.flags }}
   {{- fail `restore.from and restore.flags would silently apply to the next restore. Clear them: --set-json 'restore={"enabled":false,"from":"","flags":[]}'` }}
 {{- else }}
-  {{- /* Members that started on an unfinished restore would form an empty cluster. */}}
+  {{- /* Members cannot start on an unfinished restore. */}}
   {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}
     {{- if and (regexMatch (printf "^%s-restore-[0-9a-f]{8}$" $name) .metadata.name) (not .status.succeeded) }}
       {{- fail (printf "restore.enabled: the Job %s has not succeeded. Read its log, or delete it to start the members anyway" .metadata.name) }}

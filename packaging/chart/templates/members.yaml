@@ -20,7 +20,12 @@
 - {name: ETCD_JOIN, value: {{ join "," $urls | quote }}}
 - {name: ETCD_INITIAL_CLUSTER, value: {{ join "," $founders | quote }}}
 - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: {{ $name }}.{{ .Release.Namespace }}}
-- {name: ETCD_INITIAL_CLUSTER_STATE, value: {{ .Values.member.initialClusterState }}}
+{{- if eq .Values.member.initialClusterState "new" }}
+# Unset, which means "new", until the cluster has run. See started.yaml.
+- {name: ETCD_INITIAL_CLUSTER_STATE, valueFrom: {secretKeyRef: {name: {{ $name }}-started, key: state, optional: true}}}
+{{- else }}
+- {name: ETCD_INITIAL_CLUSTER_STATE, value: existing}
+{{- end }}
 - {name: ETCD_QUOTA_BACKEND_BYTES, value: {{ include "gatehouse.mebibytes" .Values.member.quota | mul 1048576 | quote }}}
 - {name: ETCD_AUTO_COMPACTION_MODE, value: periodic}
 - {name: ETCD_AUTO_COMPACTION_RETENTION, value: {{ .Values.member.compactionRetention }}}

@@ -13,7 +13,7 @@ spec:
     - ports: [{port: {{ ternary 2379 23790 $member }}}]
       from:
         - podSelector: {matchLabels: { {{- include "gatehouse.name" $ }}-client: "true"}}
-        {{- range list "member" "proxy" "users" }}
+        {{- range list "member" "proxy" "users" "started" }}
         - podSelector: {matchLabels: {{ include "gatehouse.labels" (list $ .) }}}
         {{- end }}
         {{- range $.Values.networkPolicy.clients }}
