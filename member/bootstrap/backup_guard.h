@@ -1,5 +1,5 @@
 // BackupGuard: keeps members that have all lost their data from founding their cluster again. Its
-// backup is then the only evidence that it has existed, so a target that cannot be read refuses too.
+// backup is then the only evidence that it has existed, so it also refuses an unreadable target.
 //
 // Thread: any one.
 #pragma once

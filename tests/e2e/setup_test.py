@@ -299,7 +299,8 @@ class LaterChanges(SetupCase):
         wait_for(lambda: "removed from" in self.sh(remove, None), "the removal")
         self.sh(f"rm -r {first}; gatehouse-setup --install stale --no-start; units start gatehouse-member")
         self.await_finding("over its own backup", f"--endpoints {first}:2379")
-        self.sh(f"units stop; echo ETCD_BACKUP_TO=$PWD/{first}/own >> {first}/default/gatehouse-member; units start gatehouse-member")
+        self.sh(f"units stop; echo ETCD_BACKUP_TO=$PWD/{first}/own >> {first}/default/gatehouse-member; "
+                "units start gatehouse-member")
         for pair in ((first, second), (second, first)):
             self.await_finding("belong to different clusters", f"--endpoints {pair[0]}:2379,{pair[1]}:2379")
         self.sh(f"gatehouse-setup --bundles cluster --retire {first}; cluster/ctl doctor")

@@ -106,10 +106,11 @@ class Procedures(controllers.Case):
     def test_upgrades(self) -> None:
         for tag in {self.unpack_release(), "pinned"} - {f"{self.version}-nonroot"}:  # these stand in for the released image
             run("umoci", "tag", "--image", f"{self.layout}:{self.version}-nonroot", tag)
-        self.shell(f"helm install gatehouse old/packaging/chart -f old/packaging/chart/values.yaml --set 'tls.clients={{app}}' {WAIT}\n"
-                   f"{CTL} put key kept")
+        self.shell(f"helm install gatehouse old/packaging/chart -f old/packaging/chart/values.yaml --set 'tls.clients={{app}}' "
+                   f"{WAIT}; {CTL} put key kept")
         secrets = self.secrets() | {"gatehouse-started": {"state": base64.b64encode(b"existing").decode()}}
-        self.shell(f"helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values --set image.tag=pinned,auth.shellImage= {WAIT}")
+        self.shell("helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values "
+                   f"--set image.tag=pinned,auth.shellImage= {WAIT}")
         first = self.running["gatehouse-member-0"]
         self.assertEqual(first.container.environment["ETCD_INITIAL_CLUSTER_STATE"], "existing")
         self.shell(f"{UPGRADE} --set image.tag= {WAIT}")

@@ -30,7 +30,7 @@ class Chart(workloads.Case):
                    env={"HOME": str(self.work), "KUBECONFIG": f"{self.node}/etc/kubernetes/super-admin.conf"})
 
     def deploy(self, *values, chart=CHART):
-        """The API server warns about unknown fields and about pods that are not restricted. Nothing here would run a hook's Job."""
+        """The API server warns about unknown fields and about pods that are not restricted. Nothing here runs hooks."""
         output = self.helm("upgrade", "--install", "--reuse-values", "--no-hooks", "gatehouse", chart,
                            *(f"--set={value}" for value in values))
         self.assertNotRegex(output, "(?i)warning|unknown field")
