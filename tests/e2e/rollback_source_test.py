@@ -51,6 +51,7 @@ class Sources(backup_support.Case):
         member.kill()
         theirs = ("--generation", self.generations()[0]["generation"])
         shutil.rmtree(member.data_dir)
+        self.found_without_backup(member)
         member.start()
         wait_for_backup(member, put(member, "ours"))
         wait_for_backup(member, put(member, "mistake"))
