@@ -7,7 +7,6 @@
 
 #include "common/base/check.h"
 #include "common/base/utf8.h"
-#include "member/backup/directory_target.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/settings.h"
 #include "proto/rpc.pb.h"
@@ -21,11 +20,6 @@ Status RaftSide::configure_backup() {
   auto backup = backup::Service::create(options_.backup, open_target, node_.registry, logger_);
   if (!backup.ok()) return backup.status();
   backup_ = std::move(*backup);
-  const std::string& location = options_.backup.target.location;
-  const std::string mistake = backup::find_location_mistake(location, options_.data_dir);
-  if (!mistake.empty()) {
-    LOG_WARN(logger_, "backup target is probably wrong", {"target", location}, {"reason", mistake});
-  }
   return Status();
 }
 

@@ -92,15 +92,27 @@ class MountGuard {
   Status check(const std::string& root) {
     const std::string current = mount_point(root);
     if (current.empty()) return {};
-    const MutexLock lock(mutex_);
-    if (current != expected_ && expected_.starts_with(current)) {
-      return unavailable(root + ": " + expected_ + " is no longer mounted");
+    {
+      const MutexLock lock(mutex_);
+      if (current != expected_ && expected_.starts_with(current)) {
+        return unavailable(root + ": " + expected_ + " is no longer mounted");
+      }
+      expected_ = current;
     }
-    expected_ = current;
-    return {};
+    return check_parent(root);
   }
 
  private:
+  // This is the only sign of a share that has not been mounted since the start.
+  static Status check_parent(const std::string& root) {
+    std::error_code error;
+    const std::filesystem::path parent =
+        std::filesystem::absolute(root + "/..", error).lexically_normal();
+    if (std::filesystem::status(parent, error).type() != std::filesystem::file_type::not_found)
+      return {};
+    return unavailable(root + ": " + parent.string() + " does not exist; mount or create it");
+  }
+
   // Of the nearest directory that exists; "" if unknown.
   static std::string mount_point(const std::string& root) {
     std::error_code error;
@@ -192,17 +204,20 @@ class DirectoryTarget final : public Target {
 
 }  // namespace
 
-std::string find_location_mistake(const std::string& location, const std::string& data_directory) {
-  if (location.starts_with('~') || location.find('$') != std::string::npos)
-    return "--backup-to is used literally; replace ~ and variables with their values";
-  if (location.empty() || location.find(':') < location.find('/')) return "";
-  const auto normal = [](const std::string& path) {
+Status check_location(const std::string& location, const std::string& data_directory) {
+  // The name of a Windows share may end with a dollar sign.
+  const std::string path = location + '/';
+  if (location.starts_with('~') || path.find('$') != path.find("$/")) {
+    return invalid_argument("~ and variables are not expanded; replace them with their values");
+  }
+  if (location.find(':') < location.find('/')) return {};
+  const auto normal = [](const std::string& directory) {
     std::error_code error;
-    return std::filesystem::absolute(path + "/", error).lexically_normal().string();
+    return std::filesystem::absolute(directory + "/", error).lexically_normal().string();
   };
-  if (!normal(location).starts_with(normal(data_directory))) return "";
-  return "--backup-to is inside the data directory and would be lost with it; use another file "
-         "system";
+  if (!normal(location).starts_with(normal(data_directory))) return {};
+  return invalid_argument(
+      "it is inside the data directory and would be lost with it; use another file system");
 }
 
 std::unique_ptr<Target> open_directory_target(std::string root) {

@@ -8,8 +8,8 @@ namespace gatehouse::backup {
 // The first put() creates the directory.
 std::unique_ptr<Target> open_directory_target(std::string root);
 
-// A warning about a valid --backup-to that is probably not what was meant, or "". It compares only
-// names, because the mount may hang.
-std::string find_location_mistake(const std::string& location, const std::string& data_directory);
+// Fails if a backup at this --backup-to would be lost with the member's data, or would not be where
+// the operator expects it. It compares only names, because the mount may hang.
+Status check_location(const std::string& location, const std::string& data_directory);
 
 }  // namespace gatehouse::backup

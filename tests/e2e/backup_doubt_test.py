@@ -109,14 +109,15 @@ class Doubt(backup_support.Case):
             self.assertIn(doubt, self.attempt(code=code))
             self.assertIn(doubt, self.tool("backup", "verify", self.target))
 
-    def test_unlikely_targets_are_logged(self) -> None:
+    def test_targets_that_would_lose_the_backup_are_refused(self) -> None:
         (member,) = self.members(1, backup=False)
-        for target, warning in ((f"{member.data_dir}/b", "inside the data directory"), (self.target / "$(B)", "used literally")):
+        for target, cause in ((f"{member.data_dir}/b", "inside the data directory"), (self.target / "$(B)", "not expanded"),
+                              (self.target / "unmounted/b", "does not exist; mount or create it")):
             member.argv.append(f"--backup-to={target}")
-            member.start()
-            member.stop()
+            member.spawn()
+            self.assertNotEqual(member.process.wait(30), 0)
             member.argv.pop()
-            self.assertIn(warning, member.log())
+            self.assertIn(cause, member.log())
 
     def test_the_tool_reads_the_endpoint_of_the_members(self) -> None:
         self.environment.update(ETCD_BACKUP_S3_ENDPOINT="ftp://127.0.0.1", AWS_ENDPOINT_URL_S3=f"http://127.0.0.1:{cluster.free_port()}",
