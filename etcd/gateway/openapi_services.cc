@@ -139,7 +139,7 @@ void add_list_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
                      kTag,
                      {"state", "string", "As for ListServices. Default: healthy."},
                      {"labels", "string", "With meta, all labels begin with __meta_gatehouse_."}},
-      .responses = {{"200", "The targets.", targets, {"X-Gatehouse-Ignored"}}, error}};
+      .responses = {{"200", "The targets.", targets}, error}};
 }
 
 void add_registration_operations(ApiPaths& paths, OpenApiSchemas& schemas) {

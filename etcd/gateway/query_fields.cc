@@ -1,6 +1,5 @@
 #include "etcd/gateway/query_fields.h"
 
-#include <algorithm>
 #include <memory>
 #include <set>
 #include <utility>
@@ -13,7 +12,6 @@
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
-#include "etcd/fields.h"
 #include "etcd/transcode/json_input.h"
 #include "etcd/transcode/json_value.h"
 #include "proto/rpc.pb.h"
@@ -67,7 +65,6 @@ Status encode_parameter(const FieldDescriptor& field, const std::string& value, 
 bool is_write(const google::protobuf::Message* type) {
   return type == &etcdserverpb::PutRequest::default_instance() ||
          type == &etcdserverpb::DeleteRangeRequest::default_instance() ||
-         type == &etcdserverpb::TxnRequest::default_instance() ||
          type == &etcdserverpb::LeaseKeepAliveRequest::default_instance() ||
          type == &etcdserverpb::CompactionRequest::default_instance() ||
          type == &etcdserverpb::LeaseGrantRequest::default_instance() ||
@@ -81,6 +78,14 @@ bool sets_field(std::string_view message, uint32_t number) {
   return false;
 }
 
+// Unlike sets_field(), counts an empty string too.
+bool has_field(std::string_view message, uint32_t number) {
+  for (codec::ProtoFields fields(message); fields.next();) {
+    if (fields.number() == number) return true;
+  }
+  return false;
+}
+
 // The transcoder skips unknown fields, as etcd does, so a document that was meant as the value
 // would be stored as an empty one. It has validated the values of the known fields.
 Status check_body_fields(const google::protobuf::Descriptor& type, std::string_view json) {
@@ -89,9 +94,10 @@ Status check_body_fields(const google::protobuf::Descriptor& type, std::string_v
   const Status parsed =
       transcode::JsonValue::visit_object(json, [&](std::string_view name, const auto&) {
         if (!unknown.ok() || transcode::find_field(type, name) != nullptr) return;
+        const bool put = &type == etcdserverpb::PutRequest::descriptor();
         unknown =
             invalid_argument(std::string(name) + ": not a field of " + std::string(type.name()) +
-                             "; to store a document, use PUT /v3/key");
+                             (put ? "; to store a document, use PUT /v3/key" : ""));
       });
   return parsed.ok() || !unknown.ok() ? unknown
                                       : invalid_argument("the body is not one JSON object");
@@ -102,34 +108,38 @@ Status check_body_fields(const google::protobuf::Descriptor& type, std::string_v
 QueryFields QueryFields::parse(const transcode::Route& route, std::string_view query,
                                const http::Headers& headers) {
   QueryFields fields;
-  if (query.empty()) return fields;
+  fields.refusal_ = web::refuse_preconditions(headers);
+  if (query.empty() || !fields.refusal_.ok()) return fields;
   fields.type_ = type_with_parameters(route);
+  fields.refusal_ = fields.read(query);
+  return fields;
+}
+
+Status QueryFields::read(std::string_view query) {
   std::set<std::string> seen;
   for (const auto& [given, value] : web::query_pairs(query)) {
     const std::string name = normalized_name(given);
     if (name.empty()) continue;  // "_" is the usual cache buster
     if (!seen.insert(name).second)
-      fields.dropped_ = invalid_argument(std::string(given) + ": repeated parameter");
+      return invalid_argument(std::string(given) + ": repeated parameter");
     if (given == "encoding") continue;
     const std::string_view rest =
         query.substr(static_cast<size_t>(given.data() - query.data()) + given.size());
-    const Status status = fields.add(given, value, value.empty() && rest.starts_with('='));
-    if (!status.ok()) fields.note_unusable(name, status);
+    GATEHOUSE_RETURN_IF_ERROR(add(given, value, value.empty() && rest.starts_with('=')));
+    if (first_field_.empty() && (!encoded_.empty() || prefix_ || from_key_)) first_field_ = given;
   }
-  if (fields.prefix_ && fields.from_key_) {
-    fields.note_unusable("prefix", invalid_argument("prefix and from_key exclude each other"));
-    fields.prefix_ = fields.from_key_ = false;
-  }
-  if (fields.dropped_.ok()) fields.dropped_ = web::refuse_preconditions(headers);
-  return fields;
+  return prefix_ && from_key_ ? invalid_argument("prefix and from_key exclude each other")
+                              : Status();
 }
 
 Status QueryFields::add(std::string_view given, const std::string& value, bool empty_assignment) {
   const std::string name = normalized_name(given);
   const FieldDescriptor* const field = find_scalar(type_, name);
   if (field == nullptr && name != "prefix" && name != "fromkey") {
-    dropped_ = invalid_argument(std::string(given) + ": not a parameter of this request");
-    return Status();
+    const bool put_with_ttl =
+        name == "ttl" && type_ == &etcdserverpb::PutRequest::default_instance();
+    return invalid_argument(std::string(given) + ": not a parameter of this request; " +
+                            (put_with_ttl ? "use PUT /v3/key" : "remove it from the URL"));
   }
   // "from_key=$UNSET" must not change what is written.
   const bool is_flag = field == nullptr || field->type() == FieldDescriptor::TYPE_BOOL;
@@ -152,52 +162,40 @@ Status QueryFields::add(std::string_view given, const std::string& value, bool e
   return Status();
 }
 
-void QueryFields::note_unusable(std::string_view name, const Status& why) {
-  if (unusable_.ok()) unusable_ = why;
-  if (name == "prefix" || name == "fromkey") name = "rangeend";
-  const FieldDescriptor* const field = find_scalar(type_, name);
-  if (field != nullptr && (is_write(type_) || name == "rangeend" || name.ends_with("revision"))) {
-    essential_.emplace(field->number(), why);
+Status QueryFields::check(std::string_view message) const {
+  const auto name_of = [this](uint32_t number) {
+    return std::string(type_->GetDescriptor()->FindFieldByNumber(static_cast<int>(number))->name());
+  };
+  for (codec::ProtoFields in_url(encoded_); in_url.next();) {
+    if (!has_field(message, in_url.number())) continue;
+    return invalid_argument(name_of(in_url.number()) +
+                            " is in both the URL and the body; give it once");
   }
-}
-
-Status QueryFields::check(std::string_view json, std::string_view message) const {
-  constexpr uint32_t kRangeEnd = etcd::fields::DeleteRangeRequest::kRangeEnd;
-  const FieldDescriptor* const first =
-      type_ != nullptr ? type_->GetDescriptor()->FindFieldByNumber(1) : nullptr;
-  const bool complete =
-      first != nullptr && !first->is_repeated() ? sets_field(message, 1) : !json.empty();
-  const bool range_in_url = type_ == &etcdserverpb::DeleteRangeRequest::default_instance() &&
-                            (prefix_ || from_key_ || sets_field(encoded_, kRangeEnd)) &&
-                            !sets_field(message, kRangeEnd);
-  for (const auto& [number, why] : essential_) {
-    if (!sets_field(message, static_cast<uint32_t>(number))) return why;
+  if (is_write(type_) && sets_field(message, 1)) {
+    return invalid_argument(first_field_ + ": a write with " + name_of(1) +
+                            " in its body takes no fields from the URL; give all fields in the "
+                            "body, or " +
+                            name_of(1) + " in the URL");
   }
-  if (complete && !range_in_url) return Status();
-  GATEHOUSE_RETURN_IF_ERROR(unusable_);
-  if (!is_write(type_)) return Status();
-  GATEHOUSE_RETURN_IF_ERROR(dropped_);
-  if ((prefix_ || from_key_) &&
-      (sets_field(encoded_, kRangeEnd) || sets_field(message, kRangeEnd))) {
-    return invalid_argument("range_end excludes prefix and from_key");
-  }
-  return check_body_fields(*type_->GetDescriptor(), json);
+  if (!prefix_ && !from_key_) return Status();
+  const auto range_end = static_cast<uint32_t>(find_scalar(type_, "rangeend")->number());
+  return sets_field(encoded_, range_end) || sets_field(message, range_end)
+             ? invalid_argument("range_end excludes prefix and from_key")
+             : Status();
 }
 
 Status QueryFields::apply(std::string_view json, std::string& request) const {
-  const bool has_fields = !encoded_.empty() || prefix_ || from_key_;
-  // Without a body, a misspelled parameter may be all that the request has.
-  const bool only_dropped = !dropped_.ok() && is_write(type_) && json.empty();
-  if (!has_fields && unusable_.ok() && !only_dropped) return Status();
+  if (!refusal_.ok() || first_field_.empty()) return refusal_;
   if (type_ != &etcdserverpb::WatchCreateRequest::default_instance()) {
-    GATEHOUSE_RETURN_IF_ERROR(check(json, request));
-    return has_fields ? merge(request) : Status();
+    GATEHOUSE_RETURN_IF_ERROR(check(request));
+    GATEHOUSE_RETURN_IF_ERROR(check_body_fields(*type_->GetDescriptor(), json));
+    return merge(request);
   }
   etcdserverpb::WatchRequest watch;
   GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(request, watch));
   if (watch.has_cancel_request() || watch.has_progress_request()) return Status();
   std::string create = rpc::serialize_message(watch.create_request());
-  GATEHOUSE_RETURN_IF_ERROR(check(json, create));
+  GATEHOUSE_RETURN_IF_ERROR(check(create));
   GATEHOUSE_RETURN_IF_ERROR(merge(create));
   GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(create, *watch.mutable_create_request()));
   request = rpc::serialize_message(watch);
@@ -206,10 +204,10 @@ Status QueryFields::apply(std::string_view json, std::string& request) const {
 
 Status QueryFields::merge(std::string& message) const {
   const std::unique_ptr<google::protobuf::Message> merged(type_->New());
-  GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(encoded_ + message, *merged));  // the last one wins
+  GATEHOUSE_RETURN_IF_ERROR(rpc::parse_message(encoded_ + message, *merged));
   const google::protobuf::Reflection& reflection = *merged->GetReflection();
   const FieldDescriptor* end_field = find_scalar(type_, "rangeend");
-  if ((prefix_ || from_key_) && reflection.GetString(*merged, end_field).empty()) {
+  if (prefix_ || from_key_) {
     const FieldDescriptor* key_field = find_scalar(type_, "key");
     const std::string key = reflection.GetString(*merged, key_field);
     const std::string unbounded(1, '\0');

@@ -98,13 +98,12 @@ class Stream final : public http::StreamHandler {
     if (!call_ || std::exchange(request_ended_, true)) return;
     const Status status = splitter_.finish();
     if (!status.ok()) return fail(status);
-    if (context_.info.route.streaming == Streaming::kServerStream && !sent_any_) {
-      call_->send("");  // an empty body is an empty message
-    }
-    if (!sent_any_ && context_.info.route.streaming == Streaming::kBidirectional) {
+    if (!sent_any_) {
       const Result<std::string> request = context_.request_from("");  // it may be all in the URL
       if (!request.ok()) return fail(request.status());
-      if (!request->empty()) call_->send(*request);
+      // For a server stream, an empty body is an empty message.
+      if (!request->empty() || context_.info.route.streaming == Streaming::kServerStream)
+        call_->send(*request);
     }
     // A watch outlives its request: "curl -d" ends its body at once and listens.
     if (!is_watch(context_.info.route)) call_->half_close();

@@ -60,7 +60,8 @@ Result<Asked> read_query(std::string_view query) {
                                                 {"progress_notify", &asked.progress_notify}};
   std::set<std::string_view> seen;
   for (const auto& [name, value] : web::query_pairs(query)) {
-    if (!seen.insert(name).second) continue;  // of several the first counts
+    if (!name.empty() && !seen.insert(name).second)
+      return invalid_argument(std::string(name) + ": repeated parameter");
     if (name == "key") {
       asked.key = value;
     } else if (name == "range_end") {

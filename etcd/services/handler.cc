@@ -139,7 +139,13 @@ web::Answer host_targets(const ServiceListing& listing) {
 std::unique_ptr<http::StreamHandler> start_cluster_hosts(http::ServerStream& stream,
                                                          ListingSource source, std::string prefix) {
   for (const auto& [name, value] : web::query_pairs(web::query_of(stream.request()))) {
-    if (name == "prefix") prefix = value;
+    if (name == "prefix") {
+      prefix = value;
+    } else if (!name.empty() && name != "_") {  // the usual cache buster
+      const Status unknown =
+          invalid_argument("unknown parameter " + std::string(name) + "; there is only prefix");
+      return web::answer_now(stream, gateway::error_answer(unknown), web::Cors::none());
+    }
   }
   ServiceListing listing(std::move(prefix), {.states = {"all"}});
   listing.skip_instances();

@@ -18,23 +18,14 @@ namespace gatehouse::dns {
 
 namespace {
 
-constexpr size_t kMaxIgnoredBytes = 200;
-
 Result<ListOptions> list_options(const http::RequestHead& head, const std::string& domain) {
   ListOptions options{.filter = {.domain = domain}};
   for (const auto& [name, value] : web::query_pairs(web::query_of(head))) {
-    // Ignoring "tags" or "services" would return more than the caller meant.
-    const bool is_filter =
-        name.starts_with("service") || name.starts_with("tag") || name == "state";
     if (name == "labels") {
       if (!value.empty() && value != "meta") return invalid_argument("labels must be meta");
       options.meta_labels = !value.empty();
-    } else if (is_filter) {
+    } else if (!name.empty() && name != "_") {  // the usual cache buster
       GATEHOUSE_RETURN_IF_ERROR(options.filter.add(name, value));
-    } else if (!name.empty() && options.ignored.size() < kMaxIgnoredBytes) {
-      if (!options.ignored.empty()) options.ignored += ", ";
-      for (const char c : name.substr(0, kMaxIgnoredBytes))
-        options.ignored += c > ' ' && c <= '~' ? c : '?';
     }
   }
   return options;
@@ -65,9 +56,8 @@ std::string item_of(const std::string& service, const std::string& name,
   return json.end_object().end_object().take();
 }
 
-web::Answer answer_of(const std::vector<std::string>& items, const ListOptions& options) {
+web::Answer answer_of(const std::vector<std::string>& items) {
   web::Answer answer{.body = "["};
-  if (!options.ignored.empty()) answer.headers.add("x-gatehouse-ignored", options.ignored);
   for (const std::string& item : items) {
     if (!item.empty()) answer.body.append(answer.body.size() == 1 ? "" : ",\n").append(item);
   }
@@ -95,7 +85,7 @@ web::Answer targets_by_state(const etcd::ServiceListing& listing, const ListOpti
     items.push_back(
         item_of(id.service, id.instance + '.' + id.service, instance, options.meta_labels));
   }
-  return answer_of(items, options);
+  return answer_of(items);
 }
 
 // The instances that DNS answers with.
@@ -120,7 +110,7 @@ class HealthyTargets final : public etcd::ListingJob {
     return read;
   }
 
-  web::Answer answer() const override { return answer_of(items_, options_); }
+  web::Answer answer() const override { return answer_of(items_); }
 
  private:
   const std::string prefix_;

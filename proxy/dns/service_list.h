@@ -23,7 +23,6 @@ namespace gatehouse::dns {
 struct ListOptions {
   etcd::ServiceFilter filter;
   bool meta_labels = false;
-  std::string ignored;  // the names of unknown parameters, comma-separated
 };
 
 // The item of one key, `path` as Found::key has it. "" for what is no target, or is filtered out.

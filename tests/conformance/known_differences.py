@@ -124,6 +124,7 @@ OURS = {
                 NEW_TEXT),
         Allowed("the text of a JSON decoder is not stable; the code is compared", ".* bad JSON: .*", r"body\.(error|message)",
                 ..., NEW_TEXT),
+        _any("a field in both the URL and the body is refused; etcd ignores the URL", r".*\?key=.* a query string"),
         _any("an unknown enum name is the client's mistake, as in 3.4; 3.7 takes the default instead",
              ".* an unknown enum name"),
         _any("bad JSON on a stream is the client's mistake as it is elsewhere; 3.7 says nothing",

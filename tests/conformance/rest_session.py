@@ -419,6 +419,7 @@ WRONG_METHOD = {"error": "Method Not Allowed", "message": "Method Not Allowed", 
 # Every entry is a difference between the gateways of etcd 3.4.23 (Debian's, the oracle) and 3.7 (the promise).
 ALLOWED = [
     *known_differences.OTHER_ORIGINS,
+    Allowed("a field in both the URL and the body is refused; etcd ignores the URL", r".*\?key=.* a query string", ".*", ..., ...),
     Allowed("the proxy redirects / to its web page", "GET / an unknown path", "(status|content-type|location|body|x-content-type-options)", ..., ...),
     Allowed("FailedPrecondition is 400 in every release; Debian builds 3.4 with a gateway that says 412",
             ".*", "status", 412, 400),

@@ -122,8 +122,10 @@ class Fleet(FleetCase):
         self.host(unchecked("web", "admin.web", instance="a"))
         failing = self.host([{"name": "web", "instance": "b", "port": cluster.free_port(), "check": FAST}])
         wait_for(lambda: support.total(support.metrics(failing.port), "gatehouse_proxy_service_cluster_instances", service="web") == 1, "the count")
-        response = request(failing, "GET", "/services?state=all&job=node")
-        self.assertEqual(response.getheader("x-gatehouse-ignored"), "job")
+        for path in ("/services?servce=web", "/cluster/hosts?servce=web"):
+            response = request(failing, "GET", path)
+            self.assertEqual((response.status, b"servce" in response.data), (400, True))
+        response = request(failing, "GET", "/services?state=all")
         self.assertEqual([each["labels"]["__meta_gatehouse_state"] for each in json.loads(response.data)], ["healthy", "healthy", "failing"])
 
     def test_doctor_reports_the_certificate_of_a_group(self):

@@ -91,7 +91,7 @@ class Parameters(RestCase):
             for query, body, keys in (("prefix", {"key": "/a/"}, ["/a/1", "/a/2"]), ("prefix=false", {"key": "/a/"}, []),
                                       ("prefix=True", None, ["/a/1", "/a/2", "/b"]), ("from-key&key=/a/2", None, ["/a/2", "/b"]),
                                       ("prefix&limit=1&sort_order=DESCEND", None, ["/b"]), ("prefix&count_only", None, []),
-                                      ("key=/a/1&_=123", {"key": "/b"}, ["/b"])):
+                                      ("limit=1&_=123", {"key": "/b"}, ["/b"])):
                 found = post(f"/v3/kv/range?encoding=text&{query}", body)
                 self.assertEqual([pair["key"] for pair in found.get("kvs", [])], keys, query)
             for query, body in (("", {"create_request": {"key": b64("/a/")}}), ("&key=/a/", None)):
@@ -102,7 +102,7 @@ class Parameters(RestCase):
             for path in ("range?prefix=/a", "range?key=a&limit=x", "put?key=a&prefix", "txn?prefix", "deleterange?prefix"):
                 self.expect(400, server, "POST", f"/v3/kv/{path}")
             self.expect(400, server, "GET", "/v3/watch?key=a&prefix=yes")
-            self.assertEqual(len(post("/v3/kv/deleterange?prefix&prev_kv", {"key": b64("/a/")})["prev_kvs"]), 2)
+            self.assertEqual(len(post("/v3/kv/deleterange?key=/a/&prefix&prev_kv")["prev_kvs"]), 2)
 
     def test_a_write_addressed_by_its_url_obeys_everything_or_is_refused(self):
         admin = self.users(enabled=False)
@@ -130,18 +130,19 @@ class Parameters(RestCase):
                     self.expect(400, server, "POST", "/v3/kv/put?key=k", body)
             self.post(server, "/v3/kv/put?key=k", '{"lease":0.' + "0" * 400 + "e-2147483639}")
 
-    def test_unusable_parameters_beside_a_complete_body_are_ignored(self):
+    def test_a_request_for_etcd_has_the_same_effect_or_is_refused(self):
         admin = self.users(enabled=False)
         admin.put("k2", "v")
         body = {"key": b64("k")}
         for server in self.servers(admin):
-            for query in ("unknown=abc", "limit=1"):
-                self.post(server, "/v3/kv/put?prefix&lease=abc&ttl=5", {**body, "lease": 0, "comment": "x"})
-                self.assertEqual(self.post(server, "/v3/kv/range?limit=abc", body)["count"], "1")
-                self.assertEqual(self.post(server, f"/v3/kv/deleterange?{query}", body)["deleted"], "1")
-            for path in ("kv/txn", "maintenance/status"):
-                self.post(server, f"/v3/{path}?prefix", {})
-            self.expect(400, server, "POST", "/v3/watch?key=k&start_revision=abc")
+            self.post(server, "/v3/kv/put?_=1", {**body, "value": b64("v"), "comment": "x"})
+            for path, headers, named in (("deleterange?prefix", None, b"prefix"), ("put?ttl=5", None, b"ttl"),
+                                         ("put", {"If-None-Match": "*"}, b"if-none-match")):
+                self.assertIn(named, self.expect(400, server, "POST", f"/v3/kv/{path}", body, headers).data)
+            self.assertEqual([pair["value"] for pair in self.post(server, "/v3/kv/range?prefix", body)["kvs"]], [b64("v")] * 2)
+            for path in ("kv/txn?prefix", "maintenance/status?prefix", "maintenance/snapshot?x", "watch?key=k&start_revision=abc"):
+                self.expect(400, server, "POST", f"/v3/{path}")
+            self.expect(400, server, "GET", "/v3/watch?key=k&key=k2")
 
     def test_invalid_values_that_decide_the_result_are_refused(self):
         admin = self.users(enabled=False)

@@ -47,7 +47,7 @@ class Writes(RestCase):
         plain = outcome = send("", json.dumps(fields) if fields else None, {})
         self.assertLess(plain[0], 300, (route, plain))
         for query, body, headers in inputs(fields):
-            if ("/txn" in route and not query) or ("keepalive" in route and body == BODIES[-1]):
+            if ("/txn" in route and not query and not headers) or ("keepalive" in route and body == BODIES[-1]):
                 continue  # etcd's own request, and a stream of two requests
             if outcome[0] < 300:
                 revision = reset()
@@ -82,11 +82,9 @@ class Writes(RestCase):
             for route in KV_ROUTES:
                 self.check(server, route, reset, state, {})
             self.expect(400, server, "POST", "/v3/lease/grant?tll=60")
-            # The body takes precedence even with a default value.
-            reset()
-            self.post(server, "/v3/kv/put?key=k&value=url&lease=8", {"value": "", "lease": 0})
-            response = self.expect(200, server, "GET", "/v3/key?key=k")
-            self.assertEqual((response.data, response.headers["X-Gatehouse-Lease"]), (b"", None))
+            # Even a default value in the body would override the URL.
+            self.expect(400, server, "POST", "/v3/kv/put?key=k&value=url", {"value": ""})
+            self.expect(400, server, "POST", "/v3/kv/put?key=k&lease=8", {"lease": 0})
 
     def test_a_service_that_cannot_be_registered_has_an_error(self) -> None:
         admin = self.users(enabled=False)

@@ -1,1 +1,1 @@
-gatehouse_test(gateway_test SOURCES gateway_test.cc DEPS etcd_gateway common_websocket common_env common_rpc proto_etcd)
+gatehouse_test(gateway_test SOURCES gateway_test.cc query_fields_test.cc DEPS etcd_gateway common_websocket common_env common_rpc proto_etcd)

@@ -156,11 +156,11 @@ TEST_F(GatewayTest, Unary) {
 TEST_F(GatewayTest, TextInsteadOfBase64ForWhoAsks) {
   EXPECT_EQ(post("/v3/kv/range?encoding=text", R"({"key":"food"})"),
             R"(200 {"kvs":[{"key":"food"}],"count":"7"})");
-  EXPECT_EQ(post("/v3/kv/range?a=b&encoding=text", R"({"key":{"base64":"/w=="}})"),
+  EXPECT_EQ(post("/v3/kv/range?_=1&encoding=text", R"({"key":{"base64":"/w=="}})"),
             R"(200 {"kvs":[{"key":{"base64":"/w=="}}],"count":"7"})");
   EXPECT_EQ(post("/v3/kv/range?encoding=base64", R"({"key":"food"})"),
             R"(200 {"kvs":[{"key":"food"}],"count":"7"})");
-  EXPECT_EQ(post("/v3/kv/range?text", R"({"key":"a b"})").substr(0, 3), "400") << "no base64";
+  EXPECT_EQ(post("/v3/kv/range", R"({"key":"a b"})").substr(0, 3), "400") << "no base64";
   post("/v3/kv/range?encoding=utf-8", R"({"key":"food"})");
   EXPECT_EQ(last_->stream.status, 400);
   EXPECT_NE(last_->stream.sent.find("encoding=utf-8: unknown; there are text and base64"),

@@ -1,0 +1,91 @@
+// Every part of a request's URL takes effect, or the request is refused.
+#include "etcd/gateway/query_fields.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+
+#include "etcd/transcode/transcoder.h"
+
+namespace gatehouse::gateway {
+namespace {
+
+using ::testing::StartsWith;
+
+// The request in protobuf's text format, or the reason for its refusal.
+std::string outcome_of(const transcode::Route& route, std::string_view query, std::string_view body,
+                       const http::Headers& headers = {}) {
+  Result<std::string> request =
+      transcode::Transcoder().json_to_proto(route, body, transcode::BytesAs::kText);
+  if (!request.ok()) return request.status().message();
+  const Status status = QueryFields::parse(route, query, headers).apply(body, *request);
+  if (!status.ok()) return status.message();
+  const std::unique_ptr<google::protobuf::Message> message(route.request->New());
+  EXPECT_TRUE(message->ParseFromString(*request));
+  return message->ShortDebugString();
+}
+
+struct QueryCase {
+  std::string url;
+  std::string body;
+  std::string expected;
+
+  std::string outcome() const {
+    const auto route = transcode::RouteTable::instance().find("POST", "/v3/" + url);
+    return outcome_of(**route, url.substr(url.find('?') + 1), body);
+  }
+};
+
+TEST(QueryFields, CombinesTheUrlAndTheBody) {
+  const QueryCase cases[] = {
+      {"kv/deleterange?key=a&prefix", "", R"(key: "a" range_end: "b")"},
+      {"kv/deleterange?prefix=false&_=1&encoding=text", R"({"key":"a"})", R"(key: "a")"},
+      {"kv/put?key=a&lease=7", R"({"value":"v"})", R"(key: "a" value: "v" lease: 7)"},
+      {"kv/put?", R"({"key":"a","comment":1})", R"(key: "a")"},
+      {"kv/range?prefix&limit=1", R"({"key":"a"})", R"(key: "a" range_end: "b" limit: 1)"},
+      {"lease/grant?TTL=5", R"({"ID":7})", "TTL: 5 ID: 7"},
+      {"watch?prefix", R"({"create_request":{"key":"a"}})",
+       R"(create_request { key: "a" range_end: "b" })"},
+  };
+  for (const QueryCase& each : cases) EXPECT_EQ(each.outcome(), each.expected) << each.url;
+}
+
+TEST(QueryFields, NamesThePartThatItRefuses) {
+  const std::string key = R"({"key":"a"})";
+  const QueryCase cases[] = {
+      {"kv/deleterange?prefix", key, "prefix: a write with key in its body"},
+      {"kv/deleterange?from_key", key, "from_key: a write with key in its body"},
+      {"kv/deleterange?range_end=z", key, "range_end: a write with key in its body"},
+      {"kv/put?lease=7", key, "lease: a write with key in its body"},
+      {"kv/put?ttl=5", key, "ttl: not a parameter of this request; use PUT /v3/key"},
+      {"kv/put?key=b", key, "key is in both the URL and the body"},
+      {"kv/put?key=a&value=v", R"({"value":""})", "value is in both"},
+      {"kv/compaction?physical", R"({"revision":5})", "physical: a write with revision"},
+      {"lease/revoke?ID=8", R"({"ID":7})", "ID is in both"},
+      {"kv/range?prefx", key, "prefx: not a parameter"},
+      {"kv/range?limit=x", key, "limit=x"},
+      {"kv/range?key=a&key=b", "", "key: repeated parameter"},
+      {"kv/range?key=a", R"({"prefix":true})", "prefix: not a field of RangeRequest"},
+      {"kv/range?prefix", R"({"key":"a","range_end":"z"})", "range_end excludes"},
+      {"watch?key=b", R"({"create_request":{"key":"a"}})", "key is in both"},
+      {"cluster/member/add?isLearner", R"({"peerURLs":["http://a:1"]})", "isLearner: not a"},
+  };
+  for (const QueryCase& each : cases) EXPECT_THAT(each.outcome(), StartsWith(each.expected));
+}
+
+TEST(QueryFields, NoRouteIgnoresAParameterOrAPrecondition) {
+  for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
+    SCOPED_TRACE(route.path);
+    EXPECT_THAT(outcome_of(route, "dry_run", "{}"), StartsWith("dry_run: not a parameter"));
+    for (const char* name : {"if-match", "if-none-match", "if-unmodified-since"}) {
+      http::Headers headers;
+      headers.add(name, "*");
+      EXPECT_THAT(outcome_of(route, "", "{}", headers), StartsWith(name));
+    }
+  }
+}
+
+}  // namespace
+}  // namespace gatehouse::gateway
