@@ -28,6 +28,9 @@ constexpr char kRestoreQuorum[] =
 constexpr char kLetItJoin[] =
     "follow that message. With --autopilot and a leader, `autopilot status` shows why the member "
     "is not admitted";
+constexpr char kRepairListener[] =
+    "first make each running member listen at its peer URL (--listen-peer-urls). Then start any "
+    "missing members";
 
 std::string rounded(double number) { return std::to_string(std::llround(number)); }
 
@@ -62,6 +65,11 @@ std::string peer_url_list(const SurveyedMember& member) {
   return list;
 }
 
+// Its host is up, and unlike a firewall it answers that the port is closed.
+bool refuses_peers(const SurveyedMember& member) {
+  return member.peer_url_error.find("connection refused") != std::string::npos;
+}
+
 // Members whose peer TLS was switched on or off cannot reach each other, but need no restore.
 std::string lost_quorum_remedy(const std::vector<SurveyedMember>& members) {
   for (const SurveyedMember& member : members) {
@@ -79,7 +87,7 @@ std::string lost_quorum_remedy(const std::vector<SurveyedMember>& members) {
            ". Start all members with their previous TLS settings. With Helm, uninstall, which "
            "keeps the data, and install with the previous tls.enabled";
   }
-  return kRestoreQuorum;
+  return std::ranges::any_of(members, refuses_peers) ? kRepairListener : kRestoreQuorum;
 }
 
 class Diagnosis {
@@ -160,6 +168,7 @@ class Diagnosis {
       return start + "run `gatehousectl member remove " + hex(member.id) +
              "`, and add it with the right one";
     }
+    if (std::ranges::any_of(members_, refuses_peers)) return kRepairListener;
     const auto has_data = [](const SurveyedMember& each) { return each.started && !each.learner; };
     if (std::ranges::count_if(members_, has_data) != 1)
       return start + "restore the quorum first, as described above";
@@ -262,12 +271,11 @@ class Diagnosis {
     const size_t needed = voters / 2 + 1;
     std::string text =
         std::to_string(healthy) + " of " + std::to_string(voters) + " voters healthy";
-    const bool too_few_listed = proxy_lacks_members() && healthy + unknown >= needed;
-    if (healthy < needed && survey_.quorum_confirmed && !too_few_listed) {
+    if (healthy < needed && survey_.quorum_confirmed && unknown == 0) {
       return note("quorum", "the cluster has a quorum, but too few members answer this host",
                   access_remedy("run doctor from a host that reaches the members' client URLs"));
     }
-    if (healthy + unknown < needed) {
+    if (healthy + unknown < needed && !survey_.quorum_confirmed) {
       return problem("quorum", text + ", " + std::to_string(needed) + " needed", quorum_remedy());
     }
     // A member without its files still votes, but may exit while another one is restarting.
@@ -277,8 +285,9 @@ class Diagnosis {
                      "follow docs/recovery.md#deleted-data-files before you restart any member");
     }
     if (unknown > 0) {
-      return note("quorum", text + ", " + std::to_string(unknown) + " not checked",
-                  address_remedy("set --endpoints to a member instead of the proxy"));
+      // They may be down, and the next failure may then stop the cluster.
+      return problem("quorum", text + ", " + std::to_string(unknown) + " not checked",
+                     address_remedy("set --endpoints to a member instead of the proxy"));
     }
     if (const SurveyedMember* leader = leader_of(survey_)) text += ", led by " + leader->name;
     if (healthy > needed) {
@@ -291,6 +300,26 @@ class Diagnosis {
                   "docs/operate.md#add-a-member");
     }
     problem("quorum", text, "repair the members below before you restart any other");
+  }
+
+  void check_peer_url(const SurveyedMember& member) {
+    const std::string at = member.name + " at its registered peer URL " + peer_url_list(member);
+    const std::string update = "If its address has changed, run `gatehousectl member update " +
+                               hex(member.id) + " --peer-urls=NEW-URL`";
+    const std::string listen =
+        "restart it with --listen-peer-urls for that address; the default is loopback only. ";
+    if (member.peer_urls_dead) {
+      problem("members", "the other members cannot reach " + at,
+              "check its --listen-peer-urls and --data-dir, its peer certificate and the "
+              "firewall. " +
+                  update + ", which needs a quorum");
+    } else if (members_.size() == 1 && !member.peer_url_error.empty()) {
+      note("members", "this host cannot reach " + at + ": " + member.peer_url_error,
+           "unless a firewall explains it, a new member could not join; " + listen + update);
+    } else if (refuses_peers(member) && !survey_.has_stopped_member()) {
+      problem("members", "this host cannot reach " + at + ": " + member.peer_url_error,
+              listen + "If a firewall rejects only this host, run doctor on a member's host");
+    }
   }
 
   void check_members() {
@@ -307,22 +336,7 @@ class Diagnosis {
                 silent_member_remedy(member));
         continue;
       }
-      if (member.peer_urls_dead) {
-        problem("members",
-                "the other members cannot reach " + member.name + " at its registered peer URL " +
-                    peer_url_list(member),
-                "check its --listen-peer-urls and --data-dir, its peer certificate and the "
-                "firewall. If its address has changed, run `gatehousectl member update " +
-                    hex(member.id) + " --peer-urls=NEW-URL`, which needs a quorum");
-      }
-      if (!member.peer_url_error.empty()) {
-        note("members",
-             "this host cannot reach " + member.name + " at its registered peer URL " +
-                 peer_url_list(member) + ": " + member.peer_url_error,
-             "unless a firewall explains it, a new member could not join. If the address has "
-             "changed, run `gatehousectl member update " +
-                 hex(member.id) + " --peer-urls=NEW-URL`");
-      }
+      check_peer_url(member);
       versions.insert(member.status->version());
       for (const std::string& error : member.status->errors()) {
         const size_t remedy = error.rfind("; ");

@@ -427,7 +427,12 @@ class Surveyor {
   // peer ports are often closed to this host. They ask an etcd member at its client URL instead.
   void check_peer_urls() {
     auto& members = survey_.members;
-    if (members.size() == 1) return check_sole_peer_url(members.front());
+    if (members.size() == 1 || leader_of(survey_) == nullptr ||
+        !std::ranges::all_of(members, &SurveyedMember::started)) {
+      const auto errors = in_parallel(members, peer_url_error);
+      for (size_t i = 0; i < errors.size(); ++i) members[i].peer_url_error = errors[i];
+    }
+    if (members.size() == 1) return;
     const auto is_gatehouse = [](const SurveyedMember& each) {
       return each.client && !each.history.empty();
     };
@@ -447,15 +452,16 @@ class Surveyor {
     }
   }
 
-  // No peer can be asked. The default URL is never used by another host.
-  static void check_sole_peer_url(SurveyedMember& member) {
+  // For when the peers cannot be asked. The default URL is never used by another host.
+  static std::string peer_url_error(const SurveyedMember& member) {
     if (!member.client || member.peer_urls == std::vector<std::string>{"http://localhost:2380"})
-      return;
+      return "";
+    Status status;
     for (const std::string& url : member.peer_urls) {
-      const Status status = try_connecting(url);
-      member.peer_url_error = status.message();
-      if (status.ok()) return;
+      status = try_connecting(url);
+      if (status.ok()) break;
     }
+    return status.message();
   }
 
   // A firewall between this host and the members must not look like a lost quorum.

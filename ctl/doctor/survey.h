@@ -36,7 +36,8 @@ struct SurveyedMember {
   bool joining = false;  // it runs, and `error` says what it waits for
   bool peer_urls_dead = false;  // it answers clients, but no member that was asked reaches it
   bool started = true;
-  // Of a sole member: why this host cannot connect to its peer URL.
+  // Why this host cannot connect to its peer URL. Tried only if it answers clients, and is the sole
+  // member, or the cluster lacks a leader or has a member that never started.
   std::string peer_url_error;
 };
 

@@ -1,9 +1,13 @@
 #include "ctl/doctor/diagnosis.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace gatehouse::ctl {
 namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
 
 class DiagnosisTest : public ::testing::Test {
  protected:
@@ -46,11 +50,42 @@ TEST_F(DiagnosisTest, QuorumCountsOnlyVotersThatHaveALeader) {
 TEST_F(DiagnosisTest, UnreachableMembersNeedNotMeanALostQuorum) {
   survey_.members[1].status.reset();
   survey_.members[2].status.reset();
-  EXPECT_EQ(on("quorum"), "note: 1 of 3 voters healthy, 2 not checked");
   survey_.members[1].error = survey_.members[2].error = "connection refused";
   EXPECT_EQ(on("quorum"), "problem: 1 of 3 voters healthy, 2 needed");
   survey_.quorum_confirmed = true;
   EXPECT_TRUE(on("quorum").starts_with("note: the cluster has a quorum"));
+}
+
+TEST_F(DiagnosisTest, AnUncheckedVoterIsAProblem) {
+  for (const bool confirmed : {false, true}) {
+    survey_.quorum_confirmed = confirmed;
+    survey_.members[1].status = survey_.members[0].status;
+    survey_.members[2].status.reset();
+    EXPECT_EQ(on("quorum"), "problem: 2 of 3 voters healthy, 1 not checked");
+    survey_.members[1].status.reset();
+    EXPECT_EQ(on("quorum"), "problem: 1 of 3 voters healthy, 2 not checked");
+  }
+}
+
+TEST_F(DiagnosisTest, AClosedPeerPortNeedsNeitherAForceNorARestore) {
+  const auto advice = [this] {
+    std::string all;
+    for (const Finding& finding : diagnose(survey_, 0)) all += finding.advice;
+    return all;
+  };
+  survey_.members.pop_back();
+  survey_.members[0].status->set_leader(0);
+  SurveyedMember& added = survey_.members[1];
+  added.status.reset();
+  added.started = false;
+  added.error = "it was added but has never started";
+  survey_.members[0].peer_url_error = "i/o timeout";  // as behind a firewall
+  EXPECT_THAT(advice(), HasSubstr("--force-new-cluster"));
+
+  survey_.members[0].peer_url_error = "connect: connection refused";
+  EXPECT_THAT(advice(), HasSubstr("--listen-peer-urls"));
+  EXPECT_THAT(advice(), Not(HasSubstr("--force-new-cluster")));
+  EXPECT_THAT(advice(), Not(HasSubstr("lost-majority")));
 }
 
 TEST_F(DiagnosisTest, OnlyANetworkedClusterNeedsTlsAndUsers) {

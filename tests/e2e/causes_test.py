@@ -106,7 +106,8 @@ class Causes(support.Case):
         proxy = self.proxy(members.endpoints[:1], f"--advertise-client-url=http://127.0.0.1:{cluster.free_port()}")
         wait_for(lambda: readiness(proxy)[0] == 200, "the proxy to connect")
         done = tool(proxy, "doctor")
-        self.assertEqual(done.returncode, 0, done)
+        # A Gatehouse member reports the state of its peers. With etcd they stay unchecked, and may be down.
+        self.assertEqual(done.returncode, int(kind != cluster.OURS), done)
         self.assertIn("the proxy's --endpoints list only 1 of 3 members. Add the others", " ".join(done.stdout.split()))
         self.assertNotRegex(done.stdout, "too few members answer|from a host that reaches")
 

@@ -58,6 +58,18 @@ class Doctor(DoctorCase):
         expected = "ok quorum: 3 of 3" if self.kind == cluster.OURS else "note quorum: the cluster has a quorum"
         self.assertIn(expected, self.doctor(users.member.endpoint, "--command-timeout=3s"))
 
+    def test_a_member_that_does_not_listen_at_its_peer_url(self):
+        member = self.enterContext(cluster.EtcdCluster(1, self.scratch(), kind=self.kind))[0]
+        member.stop()
+        member.argv[member.argv.index("--listen-peer-urls") + 1] = f"http://127.0.0.1:{cluster.free_port()}"
+        member.start()
+        cluster.ctl(member, "member", "add", "m1", f"--peer-urls=http://127.0.0.1:{cluster.free_port()}")
+        wait_for(lambda: not support.metrics(member.health_port, "/metrics")["etcd_server_has_leader"], "the quorum to be lost")
+        code, out, _ = tool(member.endpoint, "doctor", "--command-timeout=2s", user=None)
+        self.assertEqual(code, 1)
+        self.assertIn("--listen-peer-urls", out)
+        self.assertNotRegex(out, "--force-new-cluster|lost-majority")
+
     def test_full_database(self):
         users = self.users("--quota-backend-bytes=1000000", "--backend-batch-limit=1", kind=self.kind, enabled=False)
         client = self.client(users.member.endpoint)
