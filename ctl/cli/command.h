@@ -47,8 +47,8 @@ struct Command {
   Heading heading = Heading::kUtility;         // of the root's commands
   // Keeps abbreviations of older commands, such as `ch` for `check`, unambiguous.
   bool full_name_only = false;
-  // Further words are ignored, as by etcdctl, but get a warning. -1: no word is ignored.
-  int words_used = -1;
+  // A further word is an error, where etcdctl ignores it. -1: word_count or run() decides.
+  int max_words = -1;
 };
 
 // From the root to a command; never empty.

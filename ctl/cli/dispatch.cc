@@ -7,6 +7,7 @@
 #include "common/net/address.h"
 #include "ctl/cli/help.h"
 #include "ctl/cli/invocation.h"
+#include "ctl/cli/words.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -83,6 +84,10 @@ Exit check_words(const Command& command, const std::vector<std::string>& words,
     return usage_error("accepts " + std::to_string(command.word_count) + " arg(s), received " +
                        std::to_string(words.size()));
   }
+  if (command.max_words >= 0) {
+    CTL_RETURN_IF_FAILED(refuse_extra_words(words, static_cast<size_t>(command.max_words),
+                                            "run '" + called + " --help' for usage"));
+  }
   if (command.choices.empty()) return {};
   for (const std::string& word : words) {
     if (std::find(command.choices.begin(), command.choices.end(), word) == command.choices.end()) {
@@ -102,21 +107,14 @@ Exit check_required(const FlagValues& values) {
   return usage_error("required flag(s) " + missing + " not set");
 }
 
-// Arguments that etcdctl accepts without a word, although they do not do what they seem to.
-void warn_of_likely_mistakes(const Invocation& in) {
-  const int used = in.path.back()->words_used;
-  if (used >= 0 && in.words.size() > static_cast<size_t>(used)) {
-    const bool takes_endpoints = used == 0;
-    warn_user(std::string("extra arguments are ignored; ") +
-              (takes_endpoints ? "give addresses in --endpoints" : "quote text that has spaces"));
-  }
-  if (!in.flags.given("prefix")) return;
-  const auto is_pattern = [](const std::string& word) { return word.ends_with('*'); };
-  const bool has_pattern =
-      in.flags.find("prefix")->kind == FlagKind::kBool
-          ? in.flags.boolean("prefix") && std::ranges::any_of(in.words, is_pattern)
-          : is_pattern(in.flags.printed("prefix"));
-  if (has_pattern) warn_user("a prefix is not a pattern, so its * matches only a * in a key");
+// --prefix is either the prefix, or a switch for the last word. A watch has a command after "--".
+Exit check_prefix(const Invocation& in) {
+  if (!in.flags.given("prefix")) return {};
+  if (in.flags.find("prefix")->kind != FlagKind::kBool)
+    return refuse_pattern(in.flags.text("prefix"));
+  const size_t keys =
+      in.path.back()->name == "watch" ? in.dash.value_or(in.words.size()) : in.words.size();
+  return in.flags.boolean("prefix") && keys > 0 ? refuse_pattern(in.words[keys - 1]) : Exit();
 }
 
 bool uses_only_http(const Invocation& in) {
@@ -209,6 +207,12 @@ int run_program(const Command& root, const std::string& program,
   if (const Status status = parse_words(found.arguments, values, parsed); !status.ok()) {
     return report(flag_error(status, values, called_as(found.path, program)), found.path, program);
   }
+  if (!parsed.help && command.run == nullptr && !parsed.words.empty()) {
+    // With help and exit code 0, a script would take `snapshot svae` for a success.
+    const std::string text = "unknown command " + go_quote(parsed.words[0]) + " for " +
+                             go_quote(called_as(found.path, program));
+    return report(usage_error(text), found.path, program);
+  }
   if (parsed.help || command.run == nullptr) {
     std::fputs(help_text(found.path, program).c_str(), stdout);
     return kExitOk;
@@ -218,8 +222,8 @@ int run_program(const Command& root, const std::string& program,
   if (!exit.ok()) return report(exit, found.path, program);
   Invocation invocation(program, found.path, std::move(values), std::move(parsed));
   exit = invocation.read_environment();
+  if (exit.ok()) exit = check_prefix(invocation);
   if (!exit.ok()) return report(exit, found.path, program);
-  warn_of_likely_mistakes(invocation);
   exit = command.run(invocation);
   warn_of_missing_user(invocation, exit);
   return report(exit, found.path, program);

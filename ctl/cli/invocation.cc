@@ -14,6 +14,7 @@
 #include <map>
 #include <sstream>
 
+#include "common/base/spelling.h"
 #include "ctl/cli/json.h"
 
 extern char** environ;  // NOLINT: POSIX
@@ -22,6 +23,20 @@ namespace gatehouse::ctl {
 namespace {
 
 constexpr std::string_view kPrefix = "ETCDCTL_";
+
+// The default endpoint may belong to another cluster, so a misspelling must not fall back to it.
+Exit refuse_misspelled_endpoints() {
+  constexpr std::string_view kVariable = "ETCDCTL_ENDPOINTS";
+  constexpr size_t kMaxTypos = 2;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view text(*entry);
+    const std::string name(text.substr(0, text.find('=')));
+    if (name == kVariable || edit_distance(name, kVariable) > kMaxTypos) continue;
+    return {kExitError, "unknown environment variable " + name + "; set " + std::string(kVariable) +
+                            " or --endpoints"};
+  }
+  return {};
+}
 
 std::string variable_of(const Flag& flag) {
   std::string name(kPrefix);
@@ -116,9 +131,8 @@ Exit Invocation::read_environment() {
       text.append(flag.name).append(" are set; omit the flag, or unset ").append(variable);
       return {kExitError, text};
     }
-    // What cannot be read leaves the initial value, as it does with etcdctl.
     if (const Status status = flags.set(flag, value); !status.ok()) {
-      warn_user(variable + " is ignored: " + status.message());
+      return {kExitError, variable + ": " + status.message() + "; correct or unset it"};
     }
     flags_from_environment_.push_back(flag.name);
   }
@@ -206,6 +220,7 @@ Exit Invocation::endpoints(std::vector<std::string>& list) const {
     }
   }
   if (!list.empty()) return {};
+  if (!flags.given("endpoints")) CTL_RETURN_IF_FAILED(refuse_misspelled_endpoints());
   for (std::string_view text : flags.texts("endpoints")) {  // "a:2379, b:2379"
     while (text.starts_with(' ')) text.remove_prefix(1);
     while (text.ends_with(' ')) text.remove_suffix(1);

@@ -55,4 +55,17 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
   return words;
 }
 
+Exit refuse_extra_words(std::span<const std::string> words, size_t limit, std::string_view advice) {
+  if (words.size() <= limit) return {};
+  return bad_arguments("unexpected argument " + go_quote(words[limit]) +
+                       (advice.empty() ? "" : "; ") + std::string(advice));
+}
+
+Exit refuse_pattern(const std::string& prefix) {
+  if (!prefix.ends_with('*')) return {};
+  return bad_arguments("the prefix " + go_quote(prefix) +
+                       " is not a pattern; omit the *. If the keys contain it, give a range end "
+                       "or another prefix");
+}
+
 }  // namespace gatehouse::ctl

@@ -1,11 +1,13 @@
-// The words of a line that is typed into txn or `watch -i`.
+// The words of a command line, or of a line that is typed into txn or `watch -i`.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "common/base/result.h"
+#include "ctl/cli/exit.h"
 
 namespace gatehouse::ctl {
 
@@ -15,5 +17,11 @@ namespace gatehouse::ctl {
 //
 //   put "a\tb" 'c d' e"f  ->  put, a<TAB>b, c d, e"f
 Result<std::vector<std::string>> split_words(std::string_view line);
+
+// Fails if there are more than `limit` words, and names the first extra one. `advice` may be empty.
+Exit refuse_extra_words(std::span<const std::string> words, size_t limit, std::string_view advice);
+
+// Fails for a key prefix that ends with '*'. It would match nothing, which looks like success.
+Exit refuse_pattern(const std::string& prefix);
 
 }  // namespace gatehouse::ctl

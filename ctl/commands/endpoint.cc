@@ -299,7 +299,7 @@ Exit run_endpoint_hashkv(Invocation& in) {
     const Status status =
         client.ok() ? (*client)->call(rpc::kHashKV, request, &response) : client.status();
     if (status.ok()) {
-      if (!in.flags.boolean("cluster")) warn_if_proxy(in, endpoint);
+      CTL_RETURN_IF_FAILED(check_distinct_member(in, endpoint));
       list.emplace_back(endpoint, std::move(response));
       continue;
     }

@@ -8,6 +8,7 @@
 
 #include "common/base/ascii.h"
 #include "ctl/cli/invocation.h"
+#include "ctl/cli/words.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 
@@ -17,6 +18,7 @@ namespace {
 namespace pb = etcdserverpb;
 
 constexpr std::chrono::seconds kTimeToInterrupt{2};
+constexpr const char* kQuoteAdvice = "quote text that has spaces";
 constexpr const char* kOneOfBoth =
     "`--prefix` and `--from-key` cannot be set at the same time, choose one";
 constexpr const char* kOnlyOneWord =
@@ -107,6 +109,7 @@ Exit get_request(const FlagValues& flags, const std::vector<std::string>& words,
     return bad_arguments(
         "get command needs one argument as key and an optional argument as range_end");
   }
+  CTL_RETURN_IF_FAILED(refuse_extra_words(words, 2, kQuoteAdvice));
   if (flags.boolean("prefix") && flags.boolean("from-key")) return bad_arguments(kOneOfBoth);
   if (flags.boolean("keys-only") && flags.boolean("count-only")) {
     return bad_arguments(
@@ -136,6 +139,7 @@ Exit put_request(const FlagValues& flags, const std::vector<std::string>& words,
                  std::istream* input, pb::PutRequest& request) {
   constexpr const char* kWords = "put command needs 1 argument and input from stdin or 2 arguments";
   if (words.empty()) return bad_arguments(kWords);
+  CTL_RETURN_IF_FAILED(refuse_extra_words(words, 2, kQuoteAdvice));
   request.set_key(words[0]);
   request.set_ignore_value(flags.boolean("ignore-value"));
   request.set_ignore_lease(flags.boolean("ignore-lease"));

@@ -87,7 +87,10 @@ Exit run_alarm_disarm(Invocation& in) {
 }
 
 Exit run_defrag(Invocation& in) {
-  if (in.flags.given("data-dir")) return run_defrag_directory(in);
+  if (in.flags.given("data-dir")) {
+    return in.flags.boolean("cluster") ? bad_arguments("give either --data-dir or --cluster")
+                                       : run_defrag_directory(in);
+  }
   CTL_RETURN_IF_FAILED(in.connect());
   std::vector<std::string> endpoints;
   CTL_RETURN_IF_FAILED(chosen_endpoints(in, endpoints));
@@ -103,9 +106,9 @@ Exit run_defrag(Invocation& in) {
     }
     const std::string took = format_duration(std::chrono::steady_clock::now() - start);
     if (status.ok()) {
+      CTL_RETURN_IF_FAILED(check_distinct_member(in, endpoint));
       in.out.line("Finished defragmenting etcd member[" + endpoint + "]. took " + took);
       in.out.flush();
-      if (!in.flags.boolean("cluster")) warn_if_proxy(in, endpoint);
       continue;
     }
     all = false;

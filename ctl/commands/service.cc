@@ -28,23 +28,25 @@ std::string http_target(const std::string& check, const std::string& argument) {
   return argument.empty() ? "/" : argument;
 }
 
-// Warns of flags that do not affect the check as they seem to.
-void warn_of_check_flags(const FlagValues& flags) {
+// Refuses flags that would not affect the check as they seem to.
+Exit refuse_misleading_check_flags(const FlagValues& flags) {
   const std::string& check = flags.text("check");
   const std::string_view grpc = "grpc:";
   // Many servers ignore the service's name, and so the check of another port would pass.
   if (check.starts_with(grpc) && check.find_first_of("0123456789/", grpc.size()) == grpc.size()) {
-    warn_user(
+    return bad_arguments(
         "--check grpc: takes the name of a gRPC service; give an address in --check-address "
         "and --check-port");
   }
-  if (check != "none") return;
+  if (check != "none") return {};
   for (const Flag* flag : flags.all()) {
     const std::string name(flag->name);
     const bool of_check = name.starts_with("check-") || name == "interval" || name == "timeout" ||
                           name == "rise" || name == "fall";
-    if (of_check && flags.given(name)) warn_user("--" + name + " has no effect with --check none");
+    if (of_check && flags.given(name))
+      return bad_arguments("--" + name + " has no effect with --check none; omit one of them");
   }
+  return {};
 }
 
 // Flags go as the texts that they are: the proxy has the rules and the defaults.
@@ -69,7 +71,7 @@ Exit service_entry(const Invocation& in, std::string& json) {
     }
     entry.end_object();
   }
-  warn_of_check_flags(in.flags);
+  CTL_RETURN_IF_FAILED(refuse_misleading_check_flags(in.flags));
   const std::string& given = in.flags.text("check");
   if (given == "none") {
     json = entry.field("check", given).end_object().take();

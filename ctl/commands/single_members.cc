@@ -29,6 +29,16 @@ Exit cannot_reach_each_member(const std::string& why) {
                           "its own --advertise-client-urls"};
 }
 
+constexpr char kIsProxy[] =
+    " is a proxy, which passes each request to any one member; pass the members' own addresses in "
+    "--endpoints";
+
+bool is_proxy_endpoint(Invocation& in, const std::string& endpoint) {
+  const Result<httpio::Response> page =
+      http_get(endpoint, in.client().options().tls, "/proxy/metrics");
+  return page.ok() && page->status == 200;
+}
+
 }  // namespace
 
 Exit check_client_urls(Invocation& in, const etcdserverpb::MemberListResponse& members) {
@@ -58,12 +68,14 @@ Exit check_client_urls(Invocation& in, const etcdserverpb::MemberListResponse& m
 }
 
 void warn_if_proxy(Invocation& in, const std::string& endpoint) {
-  const Result<httpio::Response> page =
-      http_get(endpoint, in.client().options().tls, "/proxy/metrics");
-  if (!page.ok() || page->status != 200) return;
-  warn_user(endpoint +
-            " is a proxy, which passes each request to any one member; pass the members' own "
-            "addresses in --endpoints");
+  if (is_proxy_endpoint(in, endpoint)) warn_user(endpoint + kIsProxy);
+}
+
+Exit check_distinct_member(Invocation& in, const std::string& endpoint) {
+  if (in.flags.boolean("cluster") || !is_proxy_endpoint(in, endpoint)) return {};
+  if (in.client().options().endpoints.size() > 1) return {kExitError, endpoint + kIsProxy};
+  warn_user(endpoint + kIsProxy);
+  return {};
 }
 
 }  // namespace gatehouse::ctl

@@ -18,4 +18,8 @@ Exit check_client_urls(Invocation& in, const etcdserverpb::MemberListResponse& m
 // endpoint that has answered, because it waits for one that is silent. After connect().
 void warn_if_proxy(Invocation& in, const std::string& endpoint);
 
+// The same for a command that has --cluster, but it fails if the proxy is one of several endpoints:
+// they would seem to cover as many members, although one may answer for all.
+Exit check_distinct_member(Invocation& in, const std::string& endpoint);
+
 }  // namespace gatehouse::ctl

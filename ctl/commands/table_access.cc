@@ -69,13 +69,15 @@ Command role_commands() {
                .arguments = "[options] <role name> <permission type> <key> [endkey]",
                .summary = "Grants read, write or readwrite permission to a role",
                .flags = range,
-               .run = run_role_grant_permission},
+               .run = run_role_grant_permission,
+               .max_words = 4},
               {.name = "list", .summary = "Lists the roles", .run = run_role_list},
               {.name = "revoke-permission",
                .arguments = "<role name> <key> [endkey]",
                .summary = "Revokes a permission from a role",
                .flags = range,
-               .run = run_role_revoke_permission},
+               .run = run_role_revoke_permission,
+               .max_words = 3},
           }};
 }
 

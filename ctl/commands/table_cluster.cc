@@ -25,7 +25,7 @@ Command member_commands() {
            .flags = {{"consistency", kString, "l",
                       "read consistency: linearizable (l) or serializable (s)"}},
            .run = run_member_list,
-           .words_used = 0},
+           .max_words = 0},
           {.name = "promote",
            .arguments = "<memberID>",
            .summary = "Promotes a learner to a voting member",
@@ -52,11 +52,11 @@ Command endpoint_commands() {
            .summary = "Prints a hash of each endpoint's key-value history",
            .flags = {{"rev", kInt, "0", "last revision to hash (0 means the latest)"}},
            .run = run_endpoint_hashkv,
-           .words_used = 0},
+           .max_words = 0},
           {.name = "health",
            .summary = "Checks that each endpoint serves a linearizable read and has no alarms",
            .run = run_endpoint_health,
-           .words_used = 0},
+           .max_words = 0},
           {.name = "status",
            .summary = "Prints each endpoint's status",
            .details =
@@ -65,7 +65,7 @@ Command endpoint_commands() {
                "raft term, raft index, raft applied index, errors, downgrade target, "
                "downgrade enabled.",
            .run = run_endpoint_status,
-           .words_used = 0},
+           .max_words = 0},
       }};
 }
 
@@ -159,7 +159,10 @@ Command downgrade_commands() {
   return {.name = "downgrade",
           .summary = "Prepares a cluster for an older release",
           .commands = {
-              {.name = "cancel", .summary = "Cancels a downgrade", .run = run_downgrade_cancel},
+              {.name = "cancel",
+               .summary = "Cancels a downgrade",
+               .run = run_downgrade_cancel,
+               .max_words = 0},
               {.name = "enable",
                .arguments = "<TARGET_VERSION>",
                .summary = "Starts a downgrade",
@@ -187,7 +190,7 @@ std::vector<Command> maintenance_commands() {
                   "defragment this stopped member's data directory instead"},
                  lock_flag()},
        .run = run_defrag,
-       .words_used = 0},
+       .max_words = 0},
       downgrade_commands(),
       endpoint_commands(),
       {.name = "hashkv",

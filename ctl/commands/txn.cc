@@ -1,3 +1,5 @@
+#include <unistd.h>
+
 #include <cstdio>
 #include <iostream>
 
@@ -26,6 +28,16 @@ Exit read_section(Parse parse) {
   return invalid_input("EOF");
 }
 
+// One empty line too many would otherwise drop the last section.
+Exit refuse_further_lines() {
+  for (std::string line; std::getline(std::cin, line);) {
+    if (trim(line).empty()) continue;
+    return invalid_input("unexpected line " + go_quote(line) +
+                         " after the three sections; each empty line ends a section");
+  }
+  return {};
+}
+
 Exit read_txn(Invocation& in, pb::TxnRequest& request) {
   const auto prompt = [&](std::string_view text) {
     if (!in.flags.boolean("interactive")) return;
@@ -39,8 +51,10 @@ Exit read_txn(Invocation& in, pb::TxnRequest& request) {
   CTL_RETURN_IF_FAILED(read_section(
       [&](std::string_view line) { return parse_request(line, *request.add_success()); }));
   prompt("failure requests (get, put, del):");
-  return read_section(
-      [&](std::string_view line) { return parse_request(line, *request.add_failure()); });
+  CTL_RETURN_IF_FAILED(read_section(
+      [&](std::string_view line) { return parse_request(line, *request.add_failure()); }));
+  const bool typed = in.flags.boolean("interactive") || isatty(STDIN_FILENO) != 0;
+  return typed ? Exit() : refuse_further_lines();
 }
 
 Look look_of_op(const pb::ResponseOp& op) {

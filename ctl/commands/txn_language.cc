@@ -30,8 +30,8 @@ bool take_quoted(std::string_view& text, std::string& value) {
   return true;
 }
 
-// `"key") op "value"`, as far as it goes.
-bool take_parts(std::string_view text, std::string& key, std::string& op, std::string& value) {
+// `"key") op "value"`, as far as it goes. Leaves what follows in `text`.
+bool take_parts(std::string_view& text, std::string& key, std::string& op, std::string& value) {
   if (!take_quoted(text, key)) return false;
   if (text.empty() || text[0] != ')') return false;
   text.remove_prefix(1);
@@ -92,9 +92,15 @@ Exit parse_compare(std::string_view line, pb::Compare& compare) {
   std::string key;
   std::string op;
   std::string value;
-  if (!take_parts(line.substr(paren + 1), key, op, value)) {
+  std::string_view rest = line.substr(paren + 1);
+  if (!take_parts(rest, key, op, value)) {
     return invalid_input("malformed comparison: " + text + "; got " + name + "(" + go_quote(key) +
                          ") " + op + " " + go_quote(value));
+  }
+  skip_blanks(rest);
+  if (!rest.empty()) {
+    return invalid_input("malformed comparison: " + text + " (unexpected " + go_quote(rest) +
+                         "; put each comparison on its own line)");
   }
   const auto target = target_named(name);
   if (!target) {

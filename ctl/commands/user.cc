@@ -40,6 +40,7 @@ Exit user_to_add(const Invocation& in, pb::AuthUserAddRequest& request) {
   const std::string& flag = in.flags.text("new-user-password");
   request.set_name(word);
   if (in.flags.boolean("no-password")) {
+    if (!flag.empty()) return bad_arguments("give either --no-password or --new-user-password");
     request.mutable_options()->set_no_password(true);
     return {};
   }

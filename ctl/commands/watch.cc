@@ -7,6 +7,7 @@
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/process.h"
+#include "ctl/cli/words.h"
 #include "ctl/client/rpc.h"
 #include "ctl/client/watcher.h"
 #include "ctl/commands/families.h"
@@ -141,6 +142,7 @@ Exit ended(const Status& status, const Printer& printer) {
 }
 
 Exit run_interactive(Invocation& in, const WatchEnvironment& environment) {
+  CTL_RETURN_IF_FAILED(refuse_extra_words(in.words, 0, "-i reads its watches from stdin"));
   CTL_RETURN_IF_FAILED(in.connect());
   Printer printer(in);
   Watcher watcher(in.client());

@@ -19,8 +19,10 @@ Exit parse_watch_words(const std::vector<std::string>& words, std::optional<size
     parsed.range_end = environment.range_end;
   } else {
     if (before == 0) return bad_arguments(wrong);
+    CTL_RETURN_IF_FAILED(
+        refuse_extra_words(std::span(words).first(before), 2, "put -- before a command"));
     parsed.key = words[0];
-    if (before == 2) parsed.range_end = words[1];  // of more words only the first counts
+    if (before == 2) parsed.range_end = words[1];
   }
   parsed.command.assign(words.begin() + static_cast<ptrdiff_t>(before), words.end());
   return {};

@@ -133,8 +133,8 @@ Result<RevisionSpan> read_backup_changes(const Invocation& in,
   const backup::Generation& generation = **selected;
   generation_name = generation.name;
   if (selection.starts_after(generation.end().revision + 1, generation.updated_ms())) {
-    warn_user("the backup ends at " + backup::describe(generation.end()) +
-              ", before the requested start");
+    return not_found("the backup ends at " + backup::describe(generation.end()) +
+                     ", before the requested start; start earlier, or omit --from");
   }
   const auto snapshot = choose_first_snapshot(reader, generation, selection);
   GATEHOUSE_RETURN_IF_ERROR(snapshot.status());

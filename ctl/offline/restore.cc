@@ -333,16 +333,15 @@ void log_step(const Plan& plan, std::string_view message) {
   });
 }
 
-// As in etcdutl, only the file counts: every host must restore the same data from it, whether or
-// not a log is next to it. The log may also be in a --wal-dir, so the file's name decides.
-void warn_of_ignored_log(const std::string& source) {
+// Only the file is restored, so that every host gets the same data from it. A member's database
+// lacks the writes that are only in its log. That may be in a --wal-dir, so the file's name decides.
+Exit refuse_member_database(const std::string& source) {
   std::error_code ignored;
-  if (!std::filesystem::canonical(source, ignored).string().ends_with("/snap/db")) return;
-  log_line("warn",
-           "the write-ahead log is not replayed, so the last acknowledged writes are missing "
-           "unless the member shut down cleanly; to include them, restore the result of "
-           "`gatehousectl snapshot salvage`",
-           [&](JsonWriter& json) { json.field("path", source); });
+  if (!std::filesystem::canonical(source, ignored).string().ends_with("/snap/db")) return {};
+  return bad_arguments(source +
+                       " lacks the acknowledged writes that are only in the member's write-ahead "
+                       "log. Run `gatehousectl snapshot salvage` on the data directory, and "
+                       "restore its result. If the log is lost, copy the file to another name");
 }
 
 // Checking and unpacking a snapshot need random access, so the input is saved first.
@@ -403,6 +402,7 @@ Exit run_snapshot_restore(Invocation& in) {
   if ((bump > 0) != in.flags.boolean("mark-compacted")) {
     return bad_arguments("--mark-compacted required if --revision-bump > 0");
   }
+  CTL_RETURN_IF_FAILED(refuse_member_database(in.words[0]));
   return restore_directory(in, [&](const std::string& path, RestoreChanges& changes) {
     changes.bump = bump;
     env::DiskFileSystem files;
@@ -411,7 +411,6 @@ Exit run_snapshot_restore(Invocation& in) {
                                            : copy_database(files, in.words[0], path, check_hash));
     const Result<etcd::History> parent = read_snapshot_history(files, path);
     if (!parent.ok()) CTL_RETURN_IF_ERROR(parent.status().with_context(in.words[0]));
-    warn_of_ignored_log(in.words[0]);
     changes.parent = *parent;
     return Exit();
   });

@@ -12,6 +12,7 @@
 #include "common/env/replace_file.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
+#include "ctl/cli/words.h"
 #include "ctl/commands/backup_commands.h"
 #include "ctl/commands/command_table.h"
 #include "ctl/offline/backup_keys.h"
@@ -133,6 +134,7 @@ Status write_export(Invocation& in, const WriteExport& write, std::string& repor
 
 Exit run_export(Invocation& in) {
   CTL_RETURN_IF_FAILED(check_point_flags(in.flags, "to"));
+  CTL_RETURN_IF_FAILED(refuse_pattern(in.words[0]));
   if (std::error_code ignored;
       std::filesystem::equivalent(in.flags.text("from"), in.words[1], ignored)) {
     return bad_arguments("the export would overwrite --from; name another file");

@@ -120,7 +120,7 @@ class Backups(Case):
         member = self.source(self.stock)
         member.stop()
         self.run_tool(self.utils[0], "migrate", f"--data-dir={member.data_dir}", "--target-version=3.5", "--force")
-        early = member.data_dir / "member/snap/db"
+        early = shutil.copyfile(member.data_dir / "member/snap/db", member.directory / "early.db")
         self.assertNotIn(b"storageVersion", bolt.read(early)[b"meta"])
         alone = self.restored(early, 0, ["--skip-hash-check"])[0]  # without a quorum nothing comes by the log
         alone.spawn()

@@ -105,15 +105,17 @@ class Salvage(AutopilotCase):
         self.await_member(victim, former)
         members.assert_same()
 
-    def test_restore_warns_of_the_log_and_refuses_an_empty_file(self) -> None:
+    def test_restore_refuses_a_database_without_its_log_and_an_empty_file(self) -> None:
         member = self.members(1)[0]
         member.stop()
-        for code, text in ((0, "snapshot salvage"), (1, "the snapshot is empty")):
+        copy, empty = member.directory / "copy.db", member.directory / "empty.db"
+        shutil.copy(member.data_dir / DB, copy)
+        empty.touch()
+        for source, code, text in ((member.data_dir / DB, 128, "snapshot salvage"), (copy, 0, "restored"), (empty, 1, "the snapshot is empty")):
             target = member.directory / f"restored-{code}"
-            result = tool("snapshot", "restore", member.data_dir / DB, "--skip-hash-check", f"--data-dir={target}")
+            result = tool("snapshot", "restore", source, "--skip-hash-check", f"--data-dir={target}")
             self.assertIn(text, result.stdout)
             self.assertEqual((result.returncode, target.exists()), (code, code == 0))
-            os.truncate(member.data_dir / DB, 0)
 
 
 if __name__ == "__main__":

@@ -41,6 +41,15 @@ class Pair:
             side.last = side.finish(process, stdin, STEP_TIMEOUT_S)
         self.compare(" ".join(words) + (f" <<< {stdin!r}" if stdin else ""), tidy)
 
+    def refused(self, *words, stdin="", environment=None):
+        """The stock tool would ignore a part of this command. Only ours is run, and must fail, so the clusters stay alike."""
+        ours = self.sides[1]
+        outcome = ours.finish(ours.start(words, environment, True, "ctl"), stdin, STEP_TIMEOUT_S)
+        self.steps += 1
+        if outcome["exit"] <= 0 or outcome["stdout"]:
+            self.differences += 1
+            print(f"NOT REFUSED: {' '.join(words)}: {outcome}")
+
     def hold(self, *words, until, stdin=None, tidy=None, meanwhile=None, environment=None):
         """A command that goes on: until `until(output)` on both sides, then it is asked to end."""
         running = [side.start(words, environment, True, "ctl") for side in self.sides]

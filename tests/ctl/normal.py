@@ -10,7 +10,7 @@ import time
 # Ours says why, too.
 REASON = re.compile(r"(?<=context deadline exceeded): [^()\"\n]*(?:\([^()\"]*\))?")
 # Ours warns of these, where the stock tool says nothing. tests/e2e/mistakes_test.py checks the warnings.
-OWN_WARNING = re.compile(r"Warning: (extra arguments are ignored|ETCDCTL_\w+ is ignored|member \w+ has not started|--password has no|no --user was)")
+OWN_WARNING = re.compile(r"Warning: (member \w+ has not started|--password has no|no --user was)")
 DURATION = re.compile(r"(?<![0-9A-Za-z.])(?:[0-9.]+(?:h|ms|µs|ns|m|s))+(?![0-9A-Za-z])")
 
 

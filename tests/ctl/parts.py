@@ -41,7 +41,7 @@ def kv(pair):
     pair("put", "k", "-v")
     pair("put")
     pair("put", "b")
-    pair("put", "a", "b", "c")
+    pair.refused("put", "a", "b", "c")
     pair("put", "a", "1", "--ignore-value")
     pair("put", "a", "--ignore-value", "--ignore-lease")
     pair("put", "nokey", "--ignore-value")
@@ -58,13 +58,14 @@ def kv(pair):
                     ["--prefix", "--count-only", "-w", "fields"], ["--prefix", "--count-only", "-w", "json"],
                     ["--prefix", "--print-value-only"], ["--prefix", "--print-value-only", "-w", "json"],
                     ["--keys-only", "--count-only"], ["--prefix", "--from-key"], ["list/9", "--prefix"], ["list/9"],
-                    ["list/9", "more"], ["--prefix", "--min-mod-rev=8"], ["--prefix", "--max-mod-rev=40"],
+                    ["--prefix", "--min-mod-rev=8"], ["--prefix", "--max-mod-rev=40"],
                     ["--prefix", "--min-create-rev=8", "--max-create-rev=41"], ["--rev=2"], ["--rev=99999"], ["--rev=-1"],
                     ["--prefix", "--limit=3", "-w", "json"], ["--prefix", "--limit=3", "-w", "fields"],
                     ["--prefix", "--keys-only", "-w", "json"], ["--limit", "zz"], ["--limit"], ["--prefix=foo"],
                     ["--prefix=false"], ["-wjson"], ["-w=json"], ["-w"], ["-x"], ["--bogus"], ["--hex", "--prefix"],
                     ["--prefix", "--limit=2147483648"], ["--limit=0x2", "--prefix"]):
         pair("get", "list/", *options)
+    pair.refused("get", "list/", "list/9", "more")
     pair("get")
     pair("get", "")
     pair("get", "", "--from-key", "--limit=2")
@@ -85,18 +86,20 @@ def kv(pair):
 
 def command_line(pair):
     for words in ([], ["--help"], ["help"], ["help", "get"], ["help", "lease", "grant"], ["help", "nope"], ["get", "--help"],
-                  ["lease"], ["lease", "--help"], ["lease", "bogus"], ["member"], ["options"], ["-h"], ["get", "-h"]):
+                  ["lease"], ["lease", "--help"], ["member"], ["options"], ["-h"], ["get", "-h"]):
         pair(*words, endpoints=False, tidy=helped if words != ["options"] else (lambda text: text[:20]))
     for words in (["bogus"], ["comp"], ["gett"], ["--bogus", "get"], ["get", "--", "--help"], ["completion"],
                   ["completion", "foo"], ["completion", "bash", "zsh"], ["version"], ["version", "-w", "json"]):
         pair(*words, endpoints=words[0] != "version")
+    pair.refused("lease", "bogus")
     pair("compact", "1")
     pair("endpoint", "stat", tidy=lambda text: text.count(","))
     pair("get", "a", endpoints=False, environment={"ETCDCTL_ENDPOINTS": "{endpoint}"})
     pair("get", "a", environment={"ETCDCTL_ENDPOINTS": "{endpoint}"})
     pair("get", "a", environment={"ETCDCTL_WRITE_OUT": "json"})
     pair("get", "a", environment={"ETCDCTL_HEX": "true"})
-    pair("get", "a", environment={"ETCDCTL_HEX": "zz", "ETCDCTL_NOBODY_KNOWS": "1"})
+    pair("get", "a", environment={"ETCDCTL_NOBODY_KNOWS": "1"})
+    pair.refused("get", "a", environment={"ETCDCTL_HEX": "zz"})
     pair("get", "a", "--hex", environment={"ETCDCTL_HEX": "true"})
     pair("get", "a", "--debug", tidy=lambda text: text)
     pair("get", "a", "--endpoints=", endpoints=False)
@@ -126,13 +129,15 @@ def txn(pair):
     say(body, "--hex")
     for compare in ('ver("foo") > "1', 'bad("foo") = "1"', 'ver(foo) = "1"', 'ver("foo") = "x"', 'val("x")="5"', 'val("a")',
                     'nonsense', 'c("x") = "1"', 'm("x") != "5"', 'val("a\\"b") > "\\x00"', "mod('a') = '1'",
-                    'version("a")  <   "9"', 'value("a") = "1" trailing'):
+                    'version("a")  <   "9"'):
         say(compare + "\n\n\n\n")
-    for request in ("frob a 1", "put a", "put a b c", 'get "ab" --bogus', "get", 'get "unterminated', 'put "k"v "x"y',
+    for request in ("frob a 1", "put a", 'get "ab" --bogus', "get", 'get "unterminated',
                     "put 'single quoted' 'a \\x62'", 'put "a\\x62" "c d\\n"', "put z --lease=77 1", "put z --lease=zz 1",
                     "get a --order=z", "del k l --range", "get -w json a", "get a --rev 99999", "put --prev-kv a 1", "del",
-                    "get a 'b' c", "get a --prefix=zz", "put z 1 --ignore-value"):
+                    "get a 'b'", "get a --prefix=zz", "put z 1 --ignore-value"):
         say("\n" + request + "\n\n\n")
+    for text in ('value("a") = "1" trailing\n', "\nput a b c", '\nput "k"v "x"y', "\nget a 'b' c"):
+        pair.refused("txn", stdin=text + "\n\n\n")
     say("")
     say("\n\n")
     say('c("x") = "1"')
@@ -165,7 +170,7 @@ def watch(pair):
     pair.hold("watch", "w", "--rev={rev}", "--", "sh", "-c", "exit 3", until=lines(99))
     pair.hold("watch", "w", "--rev={rev}", "--", "no-such-command", until=lines(99))
     pair.hold("watch", "w", "x", "--rev={rev}", "-w", "json", until=lines(1))
-    pair.hold("watch", "w", "x", "more", "--rev={rev}", "-w", "json", until=lines(1))
+    pair.refused("watch", "w", "x", "more")
     pair.hold("watch", "--rev={rev}", until=lines(9), environment={"ETCDCTL_WATCH_KEY": "w"})
     pair.hold("watch", "--rev={rev}", until=lines(12), environment={"ETCDCTL_WATCH_KEY": "w", "ETCDCTL_WATCH_RANGE_END": "x"})
     pair.hold("watch", "w", "--rev={rev}", until=lines(99), environment={"ETCDCTL_WATCH_KEY": "w"})
@@ -239,7 +244,8 @@ def concurrency(pair):
 def member(pair):
     in_formats(pair, "member", "list")
     in_formats(pair, "member", "list", "--hex")
-    for words in (["list", "a"], ["list", "--consistency=s"], ["list", "--consistency=x"], ["add"], ["add", "x"],
+    pair.refused("member", "list", "a")
+    for words in (["list", "--consistency=s"], ["list", "--consistency=x"], ["add"], ["add", "x"],
                   ["add", "x", "--peer-urls="], ["add", "x", "--peer-urls=foo"], ["add", "x", "http://a:1"], ["add", "x", "y"],
                   ["update"], ["update", "zz"], ["update", "77"], ["update", "77", "a", "--peer-urls=http://127.0.0.1:1"],
                   ["update", "77", "--peer-urls=http://127.0.0.1:1"], ["promote"], ["promote", "zz"], ["promote", "77"],
@@ -285,7 +291,7 @@ def maintenance(pair):
     in_formats(pair, "endpoint", "status", tidy=sizes)
     in_formats(pair, "endpoint", "status", "--cluster", tidy=sizes)
     pair("endpoint", "status", "--hex", "-w", "fields", tidy=sizes)
-    pair("endpoint", "status", "word", tidy=sizes)
+    pair.refused("endpoint", "status", "word")
     in_formats(pair, "endpoint", "health")
     in_formats(pair, "endpoint", "health", "--cluster")
     pair("endpoint", "hashkv", tidy=bool)
@@ -382,10 +388,11 @@ def auth(pair):
     for words in (["r1", "read", "foo"], ["r1", "bogus", "foo"], ["r1", "READ", "a", "b"], ["r1", "write", "p", "--prefix"],
                   ["r1", "readwrite", "z", "--from-key"], ["r1", "readwrite", "", "--prefix"], ["r1", "read", ""],
                   ["r1", "readwrite", "", "--from-key"], ["r1"], ["r1", "read", "a", "b", "--prefix"],
-                  ["r1", "read", "a", "b", "--from-key"], ["r1", "read", "a", "b", "c"],
+                  ["r1", "read", "a", "b", "--from-key"],
                   ["r1", "read", "a", "--prefix", "--from-key"], ["r1", "read", "g", "-w", "json"], ["r1", "read", "h", "-w", "fields"],
                   ["r1", "write", "m", "n"], ["nope", "read", "x"]):
         pair("role", "grant-permission", *words)
+    pair.refused("role", "grant-permission", "r1", "read", "a", "b", "c")
     for name in FORMATS:
         for words in (["role", "get", "r1"], ["role", "list"], ["user", "grant-role", "u1", "r1"], ["user", "get", "u1"],
                       ["user", "get", "u1", "--detail"], ["user", "list"], ["user", "revoke-role", "u1", "r1"], ["auth", "status"]):

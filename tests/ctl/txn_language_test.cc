@@ -59,6 +59,7 @@ TEST(ParseCompare, SaysWhatIsWrong) {
   EXPECT_EQ(txn_refusal(R"(ver("foo") = "x")"), R"(invalid txn compare request: ver("foo") = "x")");
   EXPECT_EQ(txn_refusal(R"(ver("foo") == "1")"),
             R"(malformed comparison: ver("foo") == "1" (unknown operation ==))");
+  EXPECT_TRUE(txn_refusal(R"(m("a") = "1" && m("b") = "2")").ends_with("on its own line)"));
 }
 
 TEST(ParseRequest, Operations) {
@@ -80,6 +81,9 @@ TEST(ParseRequest, SaysWhatIsWrong) {
   pb::RequestOp op;
   EXPECT_EQ(parse_request("frob a 1", op).message, "invalid txn request: frob a 1");
   EXPECT_EQ(parse_request("get", op).code, kExitInvalidInput);
+  EXPECT_EQ(parse_request("put k hello world", op).message,
+            "unexpected argument \"world\"; quote text that has spaces");
+  EXPECT_EQ(parse_request("get a b c", op).code, kExitBadArguments);
   EXPECT_EQ(parse_request("get a --order=z", op).code, kExitBadFeature);
   EXPECT_EQ(parse_request("put a 1 --lease=zz", op).code, kExitBadArguments);
 }

@@ -40,8 +40,8 @@ TEST(WatchWords, KeyRangeAndCommand) {
 
 TEST(WatchWords, WithoutDashesThereIsNoCommand) {
   WatchWords parsed;
-  ASSERT_TRUE(parse_watch_words({"a", "echo", "hi"}, std::nullopt, {}, parsed).ok());
-  EXPECT_EQ(parsed.range_end, "");  // only of two words is the second one
+  EXPECT_EQ(parse_watch_words({"a", "echo", "hi"}, std::nullopt, {}, parsed).message,
+            "unexpected argument \"hi\"; put -- before a command");
   EXPECT_THAT(parsed.command, IsEmpty());
 }
 

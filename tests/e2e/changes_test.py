@@ -21,7 +21,7 @@ class Changes(backup_support.Case):
 
     def undo(self, burst, code=0, shell="/bin/bash"):
         """Runs the printed command in a shell."""
-        status, out, err = cluster.command("env", f"PATH={program('gatehousectl').parent}", f"XDG_STATE_HOME={self.scratch()}",
+        status, out, err = cluster.command("env", f"PATH={program('gatehousectl').parent}",
                                            shell, "-c", burst["undo"] + " --yes", timeout_s=60)
         self.assertEqual(status, code, out + err)
         return err
@@ -154,6 +154,7 @@ class Changes(backup_support.Case):
         self.assertEqual([each for each in selected if each["time"] <= end or "recorded_late" not in each],
                          [each for each in saved if first <= each["time"] <= end])
         self.changes(member, "--since-time", first, code=128)
+        self.assertIn("before the requested start", self.changes(member, source, "--since-revision=9999", code=1))
         for burst in summary["bursts"]:
             if burst["operation"] == "delete":
                 self.assertNotIn("undo_reverts_others", burst)
