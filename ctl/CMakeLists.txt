@@ -33,7 +33,7 @@ set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc
              transfer/capacity.cc transfer/change_index.cc
              transfer/changes.cc transfer/cluster_changes.cc transfer/cluster_keys.cc transfer/entry_sorter.cc transfer/export.cc
              transfer/guarded_run.cc transfer/import.cc transfer/json_records.cc transfer/key_file.cc transfer/planner.cc
-             transfer/saved_base.cc transfer/text_input.cc transfer/value_text.cc)
+             transfer/text_input.cc transfer/value_text.cc)
 gatehouse_units(transfer_units ctl_transfer ${transfer})
 target_sources(ctl PRIVATE ${transfer_units})
 set_property(TARGET ctl APPEND PROPERTY GATEHOUSE_SOURCES ${transfer})

@@ -32,51 +32,38 @@ Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRe
           ? open_backup_keys(in, client, *cluster, range)
           : PastKeys{in.flags.integer("to-revision"), read_from_cluster(client, kUseBackupAdvice)};
   CTL_RETURN_IF_ERROR(old.status());
-  const SavedBase state("rollback", cluster->id, cluster->history.id, range, old->revision);
-  const Result<int64_t> base = choose_base(in, client, range, state, cluster->revision);
-  CTL_RETURN_IF_ERROR(base.status());
-  Result<PastKeys> base_keys = PastKeys{*base, read_from_cluster(client, kCompactedBaseAdvice)};
+  const int64_t base = base_revision(in, cluster->revision);
+  if (in.flags.given("if-unchanged-since") && base < old->revision &&
+      !in.flags.boolean("allow-foreign-backup")) {
+    return bad_arguments("--if-unchanged-since " + std::to_string(base) +
+                         " is before the target revision " + std::to_string(old->revision) +
+                         "; revert to the last good revision, and give the last bad one here");
+  }
+  Result<PastKeys> base_keys = PastKeys{base, read_from_cluster(client, kCompactedBaseAdvice)};
   if (in.flags.boolean("base-in-backup")) {
-    base_keys = open_backup_keys(in, client, *cluster, range, *base);
+    base_keys = open_backup_keys(in, client, *cluster, range, base);
     CTL_RETURN_IF_ERROR(base_keys.status().with_context("--base-in-backup"));
-  } else if (reads_own_backup(in) && is_compacted(client, range.key(), *base)) {
-    base_keys = open_backup_keys(in, client, *cluster, range, *base);
+  } else if (reads_own_backup(in) && is_compacted(client, range.key(), base)) {
+    base_keys = open_backup_keys(in, client, *cluster, range, base);
     CTL_RETURN_IF_ERROR(base_keys.status().with_context(
-        "revision " + std::to_string(*base) + " has been compacted; " + kCompactedBaseAdvice));
+        "revision " + std::to_string(base) + " has been compacted; " + kCompactedBaseAdvice));
   }
 
-  in.out.line("Changes from revision " + std::to_string(*base) + " back to revision " +
+  in.out.line("Changes from revision " + std::to_string(base) + " back to revision " +
               std::to_string(old->revision) + ":");
   bool found = false;
   const ListPairs pairs = [&](const ComparePair& compare) {
-    return compare_revisions({old->read, range, old->revision}, {base_keys->read, range, *base},
+    return compare_revisions({old->read, range, old->revision}, {base_keys->read, range, base},
                              [&](const auto* wanted, const auto* existing) {
                                found = true;
                                return compare(wanted, existing);
                              });
   };
-  // A saved base must not hide a later accident. An interrupted run is recent, so keys that were
-  // created since are expected. A conflict has any age.
-  const SavedBase::Run earlier = state.read();
-  const ListPairs audit = [&](const ComparePair& compare) {
-    if (earlier.base != *base || in.flags.given("if-unchanged-since")) return Status();
-    return compare_revisions({old->read, range, old->revision},
-                             {read_from_cluster(client, kCompactedBaseAdvice), range, 0},
-                             [&](const auto* wanted, const auto* current) {
-                               if (wanted != nullptr || earlier.conflicts)
-                                 return compare(wanted, current);
-                               if (current->mod_revision() > *base)
-                                 in.out.line("keep    " + go_quote(current->key()) +
-                                             ": written since the interrupted run");
-                               return Status();
-                             });
-  };
-  CTL_RETURN_IF_FAILED(run_guarded(in, client, state, *base, pairs, audit));
-  if (!found && !in.flags.boolean("prefix")) {
-    warn_user(
-        "the key exists at neither revision. To revert all keys that start with it, add --prefix.");
-  }
-  return {};
+  CTL_RETURN_IF_FAILED(run_guarded(in, client, base, pairs, {}));
+  if (found || in.flags.boolean("prefix")) return {};
+  return {
+      kExitError,
+      "the key exists at neither revision. To revert all keys that start with it, add --prefix"};
 }
 
 }  // namespace
@@ -93,6 +80,7 @@ Exit run_rollback(Invocation& in) {
         "--base-in-backup requires --if-unchanged-since and this cluster's backup in --from. With "
         "--allow-foreign-backup, omit --base-in-backup and --if-unchanged-since");
   }
+  CTL_RETURN_IF_FAILED(require_base_to_apply(in, "rollback"));
   std::unique_ptr<Client> client;
   CTL_RETURN_IF_FAILED(connect_for_planner(in, client));
   return roll_back_range(in, *client, range_of_key(in.words[0], in.flags.boolean("prefix")));
@@ -106,8 +94,9 @@ Command rollback_command() {
       .details =
           "Reverts keys in a running cluster: restores deleted and modified keys, and "
           "deletes keys that were created since. Prints the changes, and applies them only "
-          "with --yes.\n\nKeys that another client changes meanwhile are skipped. An "
-          "interrupted rollback can be run again.",
+          "with --yes and the --if-unchanged-since that the preview prints.\n\nKeys that another "
+          "client has changed since that revision are skipped. An interrupted rollback can be run "
+          "again.",
       .flags =
           {{"to-revision", FlagKind::kInt, "", "revision to revert to"},
            {"to-time", FlagKind::kString, "",

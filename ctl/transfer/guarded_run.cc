@@ -2,14 +2,7 @@
 
 #include <cstdio>
 
-#include "ctl/transfer/cluster_keys.h"
-
 namespace gatehouse::ctl {
-namespace {
-
-std::string guard_flag(int64_t base) { return "--if-unchanged-since " + std::to_string(base); }
-
-}  // namespace
 
 Exit connect_for_planner(Invocation& in, std::unique_ptr<Client>& client) {
   if (in.flags.given("if-unchanged-since") && in.flags.integer("if-unchanged-since") < 1) {
@@ -24,53 +17,26 @@ Exit connect_for_planner(Invocation& in, std::unique_ptr<Client>& client) {
   return in.out.format == Format::kSimple ? Exit() : unsupported(in.out.format);
 }
 
-Result<int64_t> choose_base(Invocation& in, Client& client, const etcdserverpb::RangeRequest& range,
-                            const SavedBase& state, int64_t current) {
-  if (in.flags.given("if-unchanged-since")) return in.flags.integer("if-unchanged-since");
-  const SavedBase::Run earlier = state.read();
-  if (earlier.base <= 0 || earlier.base > current) return current;
-  const std::string command(in.path.back()->name);
-  const std::string revision = "revision " + std::to_string(earlier.base);
-  const bool applies = in.flags.boolean("yes");
-  if (earlier.conflicts && !applies) {
-    warn_user("an earlier " + command + " kept what other clients wrote after " + revision +
-              ". This preview overwrites it; --yes without --if-unchanged-since still keeps it.");
-    return current;
-  }
-  if (!earlier.conflicts && state.abandoned()) {
-    in.out.line("Not resuming the " + command + " that was abandoned at " + revision + ".");
-    return current;
-  }
-  const std::string run = (earlier.conflicts ? "earlier " : "interrupted ") + command;
-  const std::string restart =
-      "To start over and revert later changes too, add: " + guard_flag(current);
-  if (!is_compacted(client, range.key(), earlier.base)) {
-    in.out.line("Resuming an " + run + ". Keys that changed since it began are kept.");
-    in.out.line(restart);
-    return earlier.base;
-  }
-  // The operator may expect a resumed run, which would keep the later changes.
-  if (!applies) return current;
-  return invalid_argument("cannot resume the " + run + ", because " + revision +
-                          " has been compacted. " + restart);
+Exit require_base_to_apply(const Invocation& in, const std::string& what) {
+  if (!in.flags.boolean("yes") || in.flags.given("if-unchanged-since")) return {};
+  return bad_arguments(what +
+                       " --yes requires --if-unchanged-since, so that it keeps later writes. Run "
+                       "it without --yes, and add the flags that the preview prints");
 }
 
-Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t base,
-                 const ListPairs& pairs, const ListPairs& audit) {
+int64_t base_revision(const Invocation& in, int64_t current) {
+  return in.flags.given("if-unchanged-since") ? in.flags.integer("if-unchanged-since") : current;
+}
+
+Exit run_guarded(Invocation& in, Client& client, int64_t base, const ListPairs& pairs,
+                 const ListPairs& audit) {
   const std::string command(in.path.back()->name);
-  const std::string guard = guard_flag(base);
+  const std::string guard = "--if-unchanged-since " + std::to_string(base);
   const bool applies = in.flags.boolean("yes");
-  const SavedBase::Run earlier = state.read();
-  const bool resumes = base == earlier.base;
-  // The operator did not choose this base, which may be months old, and expects the whole result.
-  const bool refuses_conflicts =
-      resumes && earlier.conflicts && !in.flags.given("if-unchanged-since");
-  if (applies && !resumes && !state.write({.base = base})) {
-    in.out.line("If this is interrupted, run it again with " + guard);
-  }
+  const bool guarded = in.flags.given("if-unchanged-since");
+  if (applies && !guarded) in.out.line("If this is interrupted, run it again with " + guard);
   in.out.flush();
-  PlanResult result = run_planner(in, client, state, pairs, applies ? audit : ListPairs(), guard,
-                                  refuses_conflicts);
+  PlanResult result = run_planner(in, client, pairs, applies ? audit : ListPairs(), guard);
   in.out.flush();
   if (!applies) return result.exit;
   if (!result.finished && result.may_have_written) {
@@ -78,15 +44,10 @@ Exit run_guarded(Invocation& in, Client& client, const SavedBase& state, int64_t
     result.exit.message += "\nThe " + command + " is incomplete. To finish, run it again " +
                            (compacted ? "without --yes, and apply that preview" : "with " + guard);
   }
-  // A command that fails may be run again, and must then keep later writes.
-  if (result.conflicts) {
-    if (!state.write({.base = base, .conflicts = true})) {
-      result.exit.message += "\nAnother run overwrites the skipped keys unless it has " + guard;
-    }
-  } else if (result.finished && std::ferror(stdout) != 0) {
+  if (result.conflicts && !guarded) {
+    result.exit.message += "\nAnother run overwrites the skipped keys unless it has " + guard;
+  } else if (result.finished && !result.conflicts && std::ferror(stdout) != 0) {
     std::fprintf(stderr, "The %s is complete; only its output was lost.\n", command.c_str());
-  } else if (result.finished || (!resumes && !result.may_have_written)) {
-    state.remove();
   }
   return result.exit;
 }

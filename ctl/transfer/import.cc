@@ -3,10 +3,8 @@
 
 #include <cctype>
 #include <cerrno>
-#include <set>
 #include <span>
 
-#include "common/codec/crc32c.h"
 #include "common/env/file_error.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/pipeline.h"
@@ -21,6 +19,11 @@
 
 namespace gatehouse::ctl {
 namespace {
+
+// Whether the prefix cannot end in the middle of a name, as "/prod" does in "/prod-eu/".
+bool ends_at_separator(const std::string& prefix) {
+  return prefix.empty() || std::ispunct(static_cast<unsigned char>(prefix.back())) != 0;
+}
 
 class Import {
  public:
@@ -41,16 +44,11 @@ class Import {
         range_of_key(prunes_ ? destination_ : first_key_, prunes_);
     const Result<RunningCluster> cluster = describe_running_cluster(client_, range);
     CTL_RETURN_IF_ERROR(cluster.status().with_context("reading " + go_quote(range.key())));
-    const SavedBase state("import", cluster->id, cluster->history.id, range, checksum_);
-    // A preview depends only on the arguments and the cluster.
-    Result<int64_t> base = cluster->revision;
-    if (in_.flags.boolean("yes") || in_.flags.given("if-unchanged-since"))
-      base = choose_base(in_, client_, range, state, cluster->revision);
-    CTL_RETURN_IF_ERROR(base.status());
-    in_.out.line("Changes from revision " + std::to_string(*base) + " to the " +
+    const int64_t base = base_revision(in_, cluster->revision);
+    in_.out.line("Changes from revision " + std::to_string(base) + " to the " +
                  count_of(keys_, "key") + " of " + name_ + ":");
-    return run_guarded(in_, client_, state, *base, pairs_at(range, *base),
-                       *base == cluster->revision ? ListPairs() : pairs_at(range, kCurrent));
+    return run_guarded(in_, client_, base, pairs_at(range, base),
+                       base == cluster->revision ? ListPairs() : pairs_at(range, kCurrent));
   }
 
  private:
@@ -58,7 +56,6 @@ class Import {
 
   static constexpr int64_t kCurrent = 0;
   static constexpr int kWritingPass = 2;
-  static constexpr size_t kNamedSiblings = 20;
   static constexpr size_t kLookupKeys = 100;
   static constexpr size_t kLookupBytes = size_t{256} << 10;
 
@@ -93,9 +90,10 @@ class Import {
       return bad_arguments(
           "--prune with an empty --dest-prefix would delete all other keys of the cluster");
     }
-    if (source_.ends_with('/') && !destination_.empty() && !destination_.ends_with('/')) {
-      warn_user("the prefix " + go_quote(source_) +
-                " ends with a slash, but --dest-prefix does not");
+    if (source_.ends_with('/') && !ends_at_separator(destination_)) {
+      return bad_arguments("the prefix " + go_quote(source_) +
+                           " ends with a slash, but --dest-prefix does not; use " +
+                           go_quote(destination_ + '/'));
     }
     for (const std::string& warning : file->warnings) warn_user(name_ + ": " + warning);
     return {};
@@ -135,8 +133,11 @@ class Import {
       if (entry.key.starts_with(source_)) {
         const std::string key = moved(entry.key);
         if (key.empty()) return invalid("would be empty with this --dest-prefix");
+        if (destination_.ends_with('/') && !ends_at_separator(source_) &&
+            entry.key[source_.size()] == '/') {
+          return invalid("would get a double slash; add --prefix " + go_quote(source_ + '/'));
+        }
         if (keys_++ == 0) first_key_ = key;
-        checksum_ = codec::crc32c(entry.value, codec::crc32c(key, checksum_));
       }
       previous = std::move(entry);
       return Status();
@@ -166,28 +167,21 @@ class Import {
     };
   }
 
-  // For the destination "/prod", the key "/prod-eu/a" belongs to the sibling "/prod-eu/".
-  void note_sibling(const std::string& key, std::set<std::string>& siblings) const {
+  // For the destination "/prod", the key "/prod-eu/a" belongs to a sibling.
+  Status refuse_to_prune_sibling(const std::string& key) const {
     const size_t size = destination_.size();
-    if (size == 0 || std::ispunct(static_cast<unsigned char>(destination_.back())) != 0) return;
-    if (key.size() == size || key[size] == '/' || siblings.size() > kNamedSiblings) return;
-    siblings.insert(key.substr(0, std::min(key.find('/', size), key.size()) + 1));
-  }
-
-  void warn_of_siblings(const std::set<std::string>& siblings) const {
-    std::string names;
-    for (const std::string& name : siblings) names += (names.empty() ? "" : ", ") + go_quote(name);
-    warn_user("the prefix " + go_quote(destination_) +
-              " does not end with a slash, so --prune also deletes keys of " + names +
-              (siblings.size() > kNamedSiblings ? " and possibly more" : ""));
+    if (ends_at_separator(destination_) || key.size() == size || key[size] == '/') return {};
+    return invalid_argument("the prefix " + go_quote(destination_) +
+                            " does not end with a slash, so --prune would also delete " +
+                            go_quote(key) + "; end --prefix and --dest-prefix with a slash");
   }
 
   Status compare_range(const etcdserverpb::RangeRequest& range, int64_t base,
                        const ComparePair& compare) {
     uint64_t leased = 0;
-    std::set<std::string> siblings;
     const ComparePair unless_leased = [&](const Pair* wanted, const Pair* existing) {
-      if (wanted == nullptr && existing->lease() == 0) note_sibling(existing->key(), siblings);
+      if (passes_ < kWritingPass && wanted == nullptr && existing->lease() == 0)
+        GATEHOUSE_RETURN_IF_ERROR(refuse_to_prune_sibling(existing->key()));
       if (wanted != nullptr || existing->lease() == 0) return compare(wanted, existing);
       // Exports omit leased keys by default, so the absence of one proves nothing.
       ++leased;
@@ -204,7 +198,6 @@ class Import {
     const ProgressBar bar("pruning", 0, "", ProgressBar::kAlsoInLogs);
     GATEHOUSE_RETURN_IF_ERROR(compare_through(nullptr, existing, unless_leased));
     if (passes_ > 1) return {};
-    if (!siblings.empty()) warn_of_siblings(siblings);
     if (leased > 0) {
       in_.out.line("Not pruning " + count_of(leased, "key") + " on live leases.");
     }
@@ -289,7 +282,6 @@ class Import {
   // These describe the selected entries at their destination.
   uint64_t keys_ = 0;
   std::string first_key_;
-  uint32_t checksum_ = 0;
 };
 
 Exit run_import(Invocation& in) {
@@ -298,6 +290,7 @@ Exit run_import(Invocation& in) {
     return bad_arguments(
         "--exit-code compares the file with the current keys; omit --yes and --if-unchanged-since");
   }
+  if (in.flags.boolean("prune")) CTL_RETURN_IF_FAILED(require_base_to_apply(in, "import --prune"));
   std::unique_ptr<Client> client;
   CTL_RETURN_IF_FAILED(connect_for_planner(in, client));
   return Import(in, *client).run();
@@ -313,7 +306,8 @@ Command import_command() {
       .details =
           "Reads the output of export, consul kv export or etcdctl get -w json from a file, or "
           "from standard input if the file is -. Prints the changes, and applies them only with "
-          "--yes.\n\nKeys that another client changes meanwhile are skipped. A malformed file "
+          "--yes. With --prune, that also requires the --if-unchanged-since that the preview "
+          "prints.\n\nKeys that another client changes meanwhile are skipped. A malformed file "
           "writes nothing. An interrupted import can be run again.",
       .flags =
           {kYesFlag,

@@ -12,8 +12,9 @@ namespace {
 constexpr std::string_view kExportFormat = "gatehouse-export";
 constexpr int64_t kExportVersion = 1;
 constexpr char kAmbiguousArray[] =
-    "an array is read as the output of consul kv export unless it starts with a \"format\" object. "
-    "To import values as text, put one object on each line, as `jq -c '.[]'` does";
+    "an array must start with a \"format\" object, or be the output of consul kv export. To import "
+    "values as text, put one object on each line, as `jq -c '.[]'` does. If they are base64, add "
+    "\"flags\":0 to each object";
 
 // Consumes the fields of a record and remembers the first error.
 class RecordFields {
@@ -104,9 +105,6 @@ class KeyFileReader {
                               "; keys and values must be strings");
     }
     if (fields.has("header") || fields.has("kvs")) return read_etcdctl_response(fields);
-    // A value such as "test" is valid both as text and as base64.
-    if (unmarked_keys_ > 0) return invalid_argument(kAmbiguousArray);
-    has_export_lines_ = true;
     if (fields.has("format")) return read_header(fields);
     if (fields.has("end")) return read_trailer(fields);
     FileEntry entry{fields.bytes("key"), fields.bytes("value")};
@@ -121,12 +119,6 @@ class KeyFileReader {
           line_,
           R"(the export is truncated: it has no "end" line. To import the remaining keys, remove its "format" line)");
     }
-    if (has_short_word_ || (textlike_keys_ > 0 && textlike_keys_ >= encoded_keys_)) {
-      return error_on_line(
-          first_textlike_line_,
-          std::string("the value looks like text, but would be decoded as base64: ") +
-              kAmbiguousArray + R"(. If it is base64, add "flags":0 to the object)");
-    }
     if (!file_.prefix) {
       file_.incomplete = R"(it lacks the "format" line in which an export records its prefix)";
     }
@@ -136,10 +128,6 @@ class KeyFileReader {
       file_.warnings.push_back(file_.incomplete);
     }
     if (limited_) file_.warnings.emplace_back("it was written with --limit, and lacks some keys");
-    if (unmarked_keys_ > 0) {
-      file_.warnings.push_back("decoding " + count_of(unmarked_keys_, "value") +
-                               " as base64: " + kAmbiguousArray);
-    }
     if (flagged_keys_ > 0) {
       file_.warnings.push_back("the Consul flags of " + count_of(flagged_keys_, "key") +
                                " are not imported");
@@ -166,43 +154,14 @@ class KeyFileReader {
   }
 
   Status read_consul_entry(RecordFields& fields) {
-    const bool marked = fields.has("flags");
-    if (!marked) {
-      if (has_export_lines_) return invalid_argument(kAmbiguousArray);
-      ++unmarked_keys_;
-    } else if (fields.integer<uint64_t>("flags") != 0) {
-      ++flagged_keys_;
-    }
+    // A value such as "test" is valid both as text and as base64, and only this field tells.
+    if (!fields.has("flags")) return invalid_argument(kAmbiguousArray);
+    if (fields.integer<uint64_t>("flags") != 0) ++flagged_keys_;
     fields.ignore({"namespace", "partition"});
     FileEntry entry{fields.text("key"), fields.is("value", "null") ? "" : fields.base64("value")};
     if (const Status status = fields.finish(); !status.ok())
       return invalid_argument(status.message() + "; " + kAmbiguousArray);
-    note_encoding(entry.value, marked);
     return add(fields, std::move(entry));
-  }
-
-  static bool encodes_to_short_word(const std::string& decoded) {
-    constexpr size_t kShortBytes = 6;
-    if (decoded.size() > kShortBytes) return false;
-    const std::string source = codec::base64_encode(decoded);
-    const auto consists_of = [&](const char* characters) {
-      return source.find_first_not_of(characters) == std::string::npos;
-    };
-    return consists_of("0123456789") || consists_of("abcdefghijklmnopqrstuvwxyz");
-  }
-
-  // Text such as "8080" can be valid base64, but it then has no padding and decodes to binary data.
-  // A short number or word is always refused. Otherwise the other values of the file decide.
-  void note_encoding(const std::string& decoded, bool marked) {
-    if (decoded.empty()) return;
-    const bool padded = decoded.size() % 3 != 0;
-    if (marked || padded || is_readable_text(decoded)) {
-      ++encoded_keys_;
-      return;
-    }
-    const bool first_short_word = !has_short_word_ && encodes_to_short_word(decoded);
-    has_short_word_ = has_short_word_ || first_short_word;
-    if (textlike_keys_++ == 0 || first_short_word) first_textlike_line_ = line_;
   }
 
   Status read_etcdctl_entry(RecordFields& fields) {
@@ -237,12 +196,6 @@ class KeyFileReader {
   uint64_t line_ = 1;
   uint64_t keys_ = 0;
   uint64_t flagged_keys_ = 0;
-  uint64_t unmarked_keys_ = 0;  // read as Consul's, although they have no flags
-  uint64_t encoded_keys_ = 0;   // see note_encoding()
-  uint64_t textlike_keys_ = 0;
-  uint64_t first_textlike_line_ = 0;
-  bool has_short_word_ = false;
-  bool has_export_lines_ = false;
   std::optional<uint64_t> declared_keys_;
   bool response_has_keys_ = false;
   bool response_has_values_ = false;

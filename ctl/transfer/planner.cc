@@ -1,8 +1,6 @@
 #include "ctl/transfer/planner.h"
 
-#include <cstdio>
 #include <optional>
-#include <set>
 #include <span>
 #include <unordered_map>
 
@@ -18,15 +16,13 @@ namespace {
 class Planner {
  public:
   // A rehearsal is a preview that prints no changes.
-  enum class Mode : uint8_t { kPreview, kRehearse, kRehearseConflicts, kApply };
+  enum class Mode : uint8_t { kPreview, kRehearse, kApply };
 
-  Planner(Invocation& in, Client& client, const SavedBase& state, Mode mode)
+  Planner(Invocation& in, Client& client, Mode mode)
       : in_(in),
         client_(client),
-        state_(state),
         applies_(mode == Mode::kApply),
-        rehearses_(mode == Mode::kRehearse || mode == Mode::kRehearseConflicts),
-        seeks_conflicts_(mode == Mode::kRehearseConflicts),
+        rehearses_(mode == Mode::kRehearse),
         hides_values_(has_switch("hide-values")) {}
 
   Status process(const ListPairs& pairs) {
@@ -38,21 +34,10 @@ class Planner {
     if (applies_) return {};
     Status status = capacity_.check_request_size(client_);
     if (status.ok()) status = capacity_.check_quota(client_);
+    if (status.ok()) status = check_leased();
     if (rehearses_) return status.with_context("nothing was written");
     if (!status.ok()) warn_user(status.message());
     return {};
-  }
-
-  // After process() in kRehearseConflicts. Prints and counts the keys that a run would skip.
-  Result<size_t> find_conflicts(const ListPairs& audit) {
-    CHECK(seeks_conflicts_);
-    if (audit && conflicts_ == 0) {
-      GATEHOUSE_RETURN_IF_ERROR(audit([this](const Pair* wanted, const Pair* now) {
-        return pending_.contains((wanted != nullptr ? wanted : now)->key()) ? Status()
-                                                                            : verify(wanted, now);
-      }));
-    }
-    return conflicts_;
   }
 
   PlanResult run(const ListPairs& pairs, const ListPairs& audit, const std::string& guard) {
@@ -75,6 +60,14 @@ class Planner {
     if (!rehearses_) in_.out.line(line);
   }
 
+  // Deleting a held lock gives it a second holder, and skipping it leaves the result incomplete.
+  Status check_leased() const {
+    if (leased_ == 0 || in_.flags.given("keep-leased")) return {};
+    return invalid_argument("this changes " + count(leased_) +
+                            " on live leases, such as locks or registrations. Add --keep-leased to "
+                            "skip such keys, or --keep-leased=false to change them");
+  }
+
   Exit summarize(const std::string& guard) {
     if (expired_ > 0) {
       in_.out.line("Skipped " + count(expired_) + " whose lease no longer exists. " +
@@ -82,12 +75,6 @@ class Planner {
     }
     if (leased_ > 0 && in_.flags.boolean("keep-leased")) {
       in_.out.line("Skipped " + count(leased_) + " on live leases.");
-    } else if (leased_ > 0 && !applies_) {
-      in_.out.flush();
-      std::fprintf(stderr,
-                   "Warning: this changes %s on live leases, such as locks or registrations. "
-                   "--keep-leased leaves such keys as they are.\n",
-                   count(leased_).c_str());
     }
     if (changed_ == 0 && conflicts_ == 0) {
       in_.out.line("Nothing to change.");
@@ -251,7 +238,6 @@ class Planner {
     changed_ += changes.size();
     for (const Change& change : changes) {
       print(change.description);
-      if (seeks_conflicts_) pending_.insert(change.key);
       if (!applies_) capacity_.add(change.key, change.wanted ? &*change.wanted : nullptr);
     }
     in_.out.flush();
@@ -259,8 +245,7 @@ class Planner {
 
   void report_conflict(const Change& change) {
     ++conflicts_;
-    if (rehearses_ && !seeks_conflicts_) return;
-    in_.out.line("skip    " + quote(change.key) + ": changed by another client");
+    print("skip    " + quote(change.key) + ": changed by another client");
   }
 
   static etcdserverpb::TxnRequest transaction(std::span<const Change> changes) {
@@ -287,7 +272,6 @@ class Planner {
   Status write(const Method<Request, Response>& method, const Request& request,
                Response* response) {
     CHECK(applies_);
-    state_.touch();
     Status status = client_.call(method, request, response, Wait::kUntilSilent);
     const bool refused = status.code() == StatusCode::kPermissionDenied ||
                          status.code() == StatusCode::kInvalidArgument;
@@ -408,10 +392,8 @@ class Planner {
 
   Invocation& in_;
   Client& client_;
-  const SavedBase& state_;
   const bool applies_;
   const bool rehearses_;
-  const bool seeks_conflicts_;
   const bool hides_values_;
   CapacityCheck capacity_;
   std::unordered_map<int64_t, bool> leases_;  // whether each exists
@@ -420,7 +402,6 @@ class Planner {
   std::vector<std::pair<std::optional<Pair>, std::optional<Pair>>> deferred_;  // wanted and base
   size_t deferred_bytes_ = 0;
   Pipeline<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse> rehearsals_{client_, rpc::kTxn};
-  std::set<std::string> pending_;  // the keys that a run would write, if seeks_conflicts_
   std::vector<Change> batch_;
   size_t batch_bytes_ = 0;
   bool may_have_written_ = false;
@@ -449,26 +430,15 @@ Status compare_through(const mvccpb::KeyValue* wanted, KeyCursor& base_keys,
   }
 }
 
-PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
-                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard,
-                       bool refuses_conflicts) {
+PlanResult run_planner(Invocation& in, Client& client, const ListPairs& pairs,
+                       const ListPairs& audit, const std::string& guard) {
   using Mode = Planner::Mode;
   const bool applies = in.flags.boolean("yes");
   if (applies) {
-    Planner rehearsal(in, client, state,
-                      refuses_conflicts ? Mode::kRehearseConflicts : Mode::kRehearse);
-    if (const Status status = rehearsal.process(pairs); !status.ok()) return {failed(status)};
-    const Result<size_t> conflicts =
-        refuses_conflicts ? rehearsal.find_conflicts(audit) : Result<size_t>(size_t{0});
-    if (!conflicts.ok()) return {failed(conflicts.status())};
-    if (*conflicts > 0) {
-      return {.exit = {kExitError, "skipped " + count_of(*conflicts, "key") +
-                                       " that another client changed; nothing was written"},
-              .conflicts = true};
-    }
+    const Status status = Planner(in, client, Mode::kRehearse).process(pairs);
+    if (!status.ok()) return {failed(status)};
   }
-  return Planner(in, client, state, applies ? Mode::kApply : Mode::kPreview)
-      .run(pairs, audit, guard);
+  return Planner(in, client, applies ? Mode::kApply : Mode::kPreview).run(pairs, audit, guard);
 }
 
 }  // namespace gatehouse::ctl

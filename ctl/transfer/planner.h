@@ -8,7 +8,6 @@
 
 #include "ctl/cli/invocation.h"
 #include "ctl/client/key_cursor.h"
-#include "ctl/transfer/saved_base.h"
 
 namespace gatehouse::ctl {
 
@@ -36,13 +35,11 @@ struct PlanResult {
 // Prints the changes and a summary, and applies them with --yes. `guard` is the flag that repeats
 // the command with the same base revision. Also uses --keep-leased and --detach-expired-leases,
 // and --exit-code and --hide-values if the command has them. Writes nothing unless the whole plan
-// passes a CapacityCheck.
+// passes a CapacityCheck, and --keep-leased says what to do with any keys on live leases.
 //
 // If set, `audit` lists the wanted and the current keys after the changes have been applied. Each
 // difference then counts as a conflict, even if the key needed no change at the base revision.
-// With `refuses_conflicts`, nothing is written if there is a conflict beforehand.
-PlanResult run_planner(Invocation& in, Client& client, const SavedBase& state,
-                       const ListPairs& pairs, const ListPairs& audit, const std::string& guard,
-                       bool refuses_conflicts);
+PlanResult run_planner(Invocation& in, Client& client, const ListPairs& pairs,
+                       const ListPairs& audit, const std::string& guard);
 
 }  // namespace gatehouse::ctl

@@ -115,11 +115,12 @@ class Drill:
         self.load, self.members, self.tool, self.backup = load, load.members, tool, backup
         self.shown: list[dict] = []
 
-    def ctl(self, *words: str) -> None:
+    def ctl(self, *words: str) -> str:
         print("   $ gatehousectl", *words, flush=True)
         done = subprocess.run([self.tool, f"--endpoints={self.members[2].endpoint}", *words], capture_output=True, text=True,
                               check=False)
         require(done.returncode == 0, done.stdout + done.stderr)
+        return done.stdout
 
     @contextlib.contextmanager
     def incident(self, title: str) -> Iterator[None]:
@@ -161,7 +162,9 @@ class Drill:
             revision = wait_for(lambda: put(third, "marker", "before").get("header"), "a write")["revision"]
             self.ctl("del", "config/", "--prefix")
             require(read(third, "config/") == {}, "the prefix was not deleted")
-            self.ctl("rollback", "config/", "--prefix", f"--to-revision={revision}", "--yes")
+            rollback = ("rollback", "config/", "--prefix", f"--to-revision={revision}")
+            preview = self.ctl(*rollback)
+            self.ctl(*rollback, *preview.partition("To apply this, add: ")[2].split())
 
         self.destroy_and_restore()
 

@@ -16,7 +16,6 @@ from tests.lib.etcd_rest import b64
 class Accidents(backup_support.Case):
     def setUp(self) -> None:
         super().setUp()
-        self.environment["XDG_STATE_HOME"] = str(self.scratch())
         self.random = random.Random(seeds.announce())
         self.server = self.member(backup=False)
 

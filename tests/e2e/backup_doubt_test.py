@@ -7,6 +7,7 @@ import time
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, put, wait_for_backup
+from tests.e2e.transfer_support import apply
 from tests.lib import cluster
 from tests.lib.cluster import start_together, wait_for
 
@@ -56,7 +57,7 @@ class Doubt(backup_support.Case):
             wait_for_backup(writer, bad)
             candidates = f"revisions {old + 1} to {bad};"
             self.assertIn(candidates, self.attempt(during, code=1))
-            self.assertIn(candidates, self.ctl(other, "rollback", "k", "--from", self.target, during, "--yes", code=1))
+            self.assertIn(candidates, apply(self, other, "rollback", "k", "--from", self.target, during, code=1))
             self.assertIn(f"Restored revision {old} ", self.attempt(before))
 
     def test_merged_segments_keep_the_doubt(self) -> None:
@@ -85,7 +86,7 @@ class Doubt(backup_support.Case):
         later = put(writer, "k")
         wait_for_backup(writer, later)
         self.assertIn(f"Restored revision {later - 1} ", self.attempt(during))
-        self.assertIn("add --prefix", self.ctl(other, "rollback", "k/", "--to-revision=1"))
+        self.assertIn("add --prefix", self.ctl(other, "rollback", "k/", "--to-revision=1", code=1))
 
     def test_a_linked_generation_is_followed(self) -> None:
         member = self.member()

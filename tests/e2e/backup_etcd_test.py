@@ -3,6 +3,7 @@
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import BUMP, call, pairs, put, values, wait_for_backup
+from tests.e2e.transfer_support import apply
 from tests.lib import cluster
 from tests.lib.cluster import start_together
 
@@ -30,7 +31,7 @@ class Mixed(backup_support.Case):
         self.assertEqual(call(restored, "lease/timetolive", ID=7)["grantedTTL"], "600")
         self.assertEqual(self.ctl(restored, "user", "list"), "app\n")
         self.assertEqual(put(restored, "extra"), revision + BUMP + 1)
-        self.ctl(restored, "rollback", "", "--prefix", "--to-revision", old, "--from", self.target, "--yes")
+        apply(self, restored, "rollback", "", "--prefix", "--to-revision", old, "--from", self.target)
         self.assertEqual(values(restored), {"k": "old", "leased": "v"})
 
 

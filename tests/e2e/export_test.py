@@ -10,6 +10,7 @@ import subprocess
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, pairs, program, put, put_all, values, wait_for_backup
+from tests.e2e.transfer_support import apply
 from tests.lib import cluster, go_cases, seeds
 from tests.lib.etcd_rest import b64
 
@@ -19,7 +20,6 @@ CONTROL = "[\x00-\x09\x0b-\x1f\x7f-\x9f]"
 class Export(backup_support.Case):
     def setUp(self):
         super().setUp()
-        self.environment["XDG_STATE_HOME"] = str(self.scratch())
         self.file = self.scratch() / "keys.jsonl"
 
     def export(self, server, *flags, prefix="app/"):
@@ -29,6 +29,10 @@ class Export(backup_support.Case):
     def load(self, server, content, *flags, code=0):
         self.file.write_bytes(content if isinstance(content, bytes) else content.encode())
         return self.ctl(server, "import", self.file, *flags, code=code)
+
+    def prune(self, server, content, *flags, code=0):
+        self.file.write_text(content)
+        return apply(self, server, "import", self.file, "--prune", *flags, code=code)
 
     def round_trip(self, source, destination):
         rng = random.Random(seeds.announce())
@@ -40,7 +44,7 @@ class Export(backup_support.Case):
         put_all(source, {data() or b"\0": data() for _ in range(12_000)} | {b"\xff\xff": rng.randbytes(1 << 20)})
         put(destination, "stale")
         text = self.export(source, prefix="")
-        self.assertNotRegex(text + self.load(destination, text, "--yes", "--prune"), CONTROL)
+        self.assertNotRegex(text + self.prune(destination, text), CONTROL)
         self.assertTrue(values(destination) == values(source))
         self.assertTrue(self.export(destination, prefix="").split("\n")[1:] == text.split("\n")[1:])
         self.assertIn("Nothing to change", self.load(destination, text))
@@ -95,14 +99,15 @@ class Export(backup_support.Case):
             'update  "new/a": "0" -> "1"', 'delete  "new/extra": "x"', 'create  "new/sub/b": "2"',
             "Would change 3 keys. To apply this, add: --yes --if-unchanged-since 2"])
         for prefix in ("", "new/", "app/typo"):
-            self.load(member, text, f"--prefix={prefix}", "--dest-prefix=new/", "--prune", "--yes", code=128)
-        self.load(member, text, "--dest-prefix=", "--prune", "--yes", code=128)
-        self.assertIn("ends with a slash", self.load(member, text, "--dest-prefix=new"))
+            self.prune(member, text, f"--prefix={prefix}", "--dest-prefix=new/", code=128)
+        self.prune(member, text, "--dest-prefix=", code=128)
+        self.assertIn("ends with a slash", self.load(member, text, "--dest-prefix=new", "--yes", code=128))
+        self.assertIn("requires --if-unchanged-since", self.load(member, text, "--dest-prefix=new/", "--yes", "--prune", code=128))
         self.assertEqual(values(member), before)
         subprocess.run([program("gatehousectl"), "--endpoints", member.endpoint, "import", "-", "--dest-prefix=new/", "--yes"],
                        input=text.encode(), env=self.environment, capture_output=True, timeout=60, check=True)
         self.assertEqual(values(member), before | {"new/a": "1", "new/sub/b": "2"})
-        self.load(member, text, "--prefix=app/sub/", "--dest-prefix=new/", "--prune", "--yes")
+        self.prune(member, text, "--prefix=app/sub/", "--dest-prefix=new/")
         self.assertEqual(values(member), {"app/a": "1", "app/sub/b": "2", "new/b": "2"})
 
     def test_keeps_concurrent_writes_when_repeated(self):
@@ -112,8 +117,8 @@ class Export(backup_support.Case):
         for flags in ([], ["--prune"]):
             previewed = put_all(member, {"app/a": "bad", "app/b": "bad"})
             put_all(member, {"app/a": "kept", "app/c": "kept"})
-            self.load(member, text, *flags, "--yes", "--if-unchanged-since", previewed, code=1)
-            self.assertIn("another client changed", self.load(member, text, *flags, "--yes", code=1))
+            for _ in range(2):
+                self.assertIn("another client changed", self.load(member, text, *flags, "--yes", "--if-unchanged-since", previewed, code=1))
             self.assertEqual(values(member), {"app/a": "kept", "app/b": "file", "app/c": "kept"})
 
     def test_an_old_conflict_does_not_hide_later_changes(self):
@@ -127,10 +132,10 @@ class Export(backup_support.Case):
             self.ctl(member, *command, "--yes", "--if-unchanged-since", previewed, code=1)
             put_all(member, {"app/a": "file", "app/b": "bad"})
             self.ctl(member, "del", "app/c")
-            output = self.ctl(member, *command, "--yes", code=1)
-            self.assertIn("skipped 2 keys", output)
+            preview = self.ctl(member, *command)
+            self.assertIn("Would change 2 keys", preview)
             self.assertEqual(values(member), {"app/a": "file", "app/b": "bad"})
-            self.ctl(member, *command, "--yes", *output.partition("add: ")[2].split()[:2])
+            self.ctl(member, *command, *preview.partition("add: ")[2].split())
             self.assertEqual(values(member), wanted)
 
     def test_incomplete_file_deletes_nothing(self):
@@ -142,10 +147,10 @@ class Export(backup_support.Case):
         damaged = [text[:i] for i in range(len(text))] + [text[i:] for i in range(1, len(text), 7)]
         damaged += ["\n".join(lines[:i] + lines[i + 1:]) for i in range(len(lines))]
         for content in (*damaged, text.replace("app/b", "app/a"), text.replace("app/b", "b"), text + text):
-            self.load(member, content, "--prune", "--yes", code=3)
+            self.prune(member, content, code=3)
         self.assertIn("truncated", self.load(member, "\n".join(lines[:-1]), "--yes", code=3))
         self.assertEqual(pairs(member), before)
-        self.load(member, text, "--prune", "--yes")
+        self.prune(member, text)
         self.assertEqual(values(member), {"app/a": "1", "app/b": "2"})
 
     def test_edited_and_malformed_files(self):
@@ -177,12 +182,12 @@ class Export(backup_support.Case):
         self.load(member, etcdctl, "--prefix=c/", "--dest-prefix=e/", "--yes")
         self.assertIn("--keys-only", self.load(member, self.ctl(member, *get, "--keys-only"), "--yes", code=3))
         for content in (consul, etcdctl, "[]"):
-            self.assertIn("complete export", self.load(member, content, "--prune", "--yes", code=3))
+            self.assertIn("complete export", self.prune(member, content, code=3))
         self.assertEqual(values(member), {"c/a/": "", "c/b": "\xff", "e/a/": "", "e/b": "\xff"})
 
     def test_arrays(self):
         member = self.member(backup=False)
-        self.assertIn("as base64", self.load(member, json.dumps([{"key": "app/a", "value": "dGVz\r\ndA==\n"}]), "--yes"))
+        self.load(member, json.dumps([{"key": "app/a", "flags": 0, "value": "dGVz\r\ndA==\n"}]), "--yes")
         self.assertEqual(values(member), {"app/a": "test"})
         header, entry, end = map(json.loads, self.export(member).splitlines())
         self.load(member, json.dumps([header, entry, end]), "--prune", "--exit-code")
@@ -193,12 +198,13 @@ class Export(backup_support.Case):
         member = self.member(backup=False)
         port = {"key": "/app/port", "value": "8080"}
         ports = [{"key": f"/app/{number}", "value": number} for number in ("1443", "1445", "8080")]  # two decode to UTF-8
-        for objects in ([port], ports, [port, {"key": "/app/secret", "value": b64("ab")}, {"key": "/app/empty", "value": ""}]):
-            self.assertRegex(self.load(member, json.dumps(objects), "--yes", code=3), "looks like text.*one object on each line")
+        ambiguous = [{"key": "/app/token", "value": b64("ab")}]  # the text itself may be base64
+        for objects in ([port], ports, ambiguous, [port, *ambiguous, {"key": "/app/empty", "value": ""}]):
+            self.assertRegex(self.load(member, json.dumps(objects), "--yes", code=3), 'one object on each line.*"flags":0')
         self.assertEqual(values(member), {})
         self.load(member, json.dumps(port), "--yes")
         encoded = {"a": "text", "b": "abc", "binary": "\xff\xfe\xfd"}
-        self.load(member, json.dumps([{"key": key, "value": b64(value.encode("latin-1"))} for key, value in encoded.items()]), "--yes")
+        self.load(member, json.dumps([{"key": key, "flags": 0, "value": b64(value.encode("latin-1"))} for key, value in encoded.items()]), "--yes")
         self.load(member, json.dumps([{"key": "marked", "flags": 0, "value": "8080"}]), "--yes")
         self.assertEqual(values(member), {"/app/port": "8080", "marked": "\xf3O4", **encoded})
 
@@ -210,21 +216,15 @@ class Export(backup_support.Case):
                 preview = self.load(member, json.dumps({"key": "k", "value": wanted + other_lines}))
                 self.assertEqual("more differences" in preview, more, preview)
 
-    def test_a_repeated_run_that_meets_a_conflict_writes_nothing(self):
+    def test_a_run_without_a_preview_prints_how_to_repeat_it(self):
         member = self.member(backup=False)
-        base = put(member, "other")
-        text = "".join(json.dumps({"key": key, "value": "file"}) + "\n" for key in "abc")
-        put(member, "a", "concurrent")
-        self.load(member, text, "--yes", "--if-unchanged-since", base, code=1)
-        self.ctl(member, "del", "b")
-        before = pairs(member)
-        self.assertIn("nothing was written", self.load(member, text, "--yes", code=1))
-        self.assertEqual(pairs(member), before)
-        put(member, "a", "file")
-        self.load(member, text, "--yes")
-        self.assertEqual(values(member), {"other": "v", **dict.fromkeys("abc", "file")})
+        text = "".join(json.dumps({"key": key, "value": "file"}) + "\n" for key in "ab")
+        guard = re.findall("run it again with (.*)", self.load(member, text, "--yes"))[0].split()
+        put(member, "a", "later")
+        self.assertIn('skip    "a"', self.load(member, text, "--yes", *guard, code=1))
+        self.assertEqual(values(member), {"a": "later", "b": "file"})
 
-    def test_preview_shows_late_differences_and_siblings(self):
+    def test_preview_shows_late_differences_and_siblings_are_not_pruned(self):
         member, long = self.member(backup=False), "x" * 200
         put_all(member, {"app/a": long + "new", "app/b": f"{long}1\n{long}2\n"})
         text = self.export(member, prefix="app")
@@ -233,8 +233,13 @@ class Export(backup_support.Case):
         self.assertRegex(preview, '(?s)xold".*xnew".*x3".*x4".*x1".*x2"')
         self.assertNotIn("Warning", preview)
         put_all(member, {"prod-eu/a": "", "prod-eu/b": "", "products": ""})
-        for flags in ([], ["--yes"]):
-            self.assertEqual(self.load(member, text, "--dest-prefix=prod", "--prune", *flags).count('of "prod-eu/", "products"\n'), 1)
+        before = pairs(member)
+        self.assertIn('would also delete "prod-eu/a"', self.load(member, text, "--dest-prefix=prod", "--prune", code=1))
+        self.assertIn('would also delete "prod-eu/a"', self.prune(member, text, "--dest-prefix=prod", code=1))
+        self.assertIn('double slash; add --prefix "app/"', self.prune(member, text, "--dest-prefix=prod/", code=3))
+        self.assertEqual(pairs(member), before)
+        self.prune(member, text, "--prefix=app/", "--dest-prefix=prod/")
+        self.assertEqual(set(values(member)), {"app/a", "app/b", "prod/a", "prod/b", "prod-eu/a", "prod-eu/b", "products"})
 
     def test_oversized_value_writes_nothing(self):
         servers = [self.members(1, "--max-request-bytes=100000", backup=False)[0] for _ in range(2)]
@@ -300,9 +305,10 @@ class Export(backup_support.Case):
         member = self.member(backup=False)
         call(member, "lease/grant", ID=31, TTL=600)
         put(member, "app/lock", lease=31)
-        self.assertIn("Not pruning 1 key", self.load(member, self.export(member), "--prune", "--yes"))
+        self.assertIn("Not pruning 1 key", self.prune(member, self.export(member)))
         text = self.export(member, "--include-leased")
-        self.load(member, text, "--dest-prefix=new/", "--yes")
+        self.load(member, text, "--dest-prefix=new/", "--yes", code=1)
+        self.load(member, text, "--dest-prefix=new/", "--yes", "--keep-leased=false")
         self.assertEqual([pair["lease"] for pair in pairs(member)], ["31", "31"])
         call(member, "lease/revoke", ID=31)
         self.assertIn("lease no longer exists", self.load(member, text, "--yes"))
@@ -319,7 +325,7 @@ class Export(backup_support.Case):
         self.assertIn("permission denied", self.ctl(proxy, user, "export", "", "-", code=1))
         self.assertIn("permission denied", self.load(proxy, text, user, "--dest-prefix=secret/", code=1))
         self.assertIn("Changed 1 key", self.load(proxy, text, user, "--dest-prefix=app/copy/", "--yes"))
-        self.assertIn('delete  "app/copy/a"', self.load(proxy, text, user, "--prune", "--yes"))
+        self.assertIn('delete  "app/copy/a"', self.load(proxy, text, user, "--yes", "--if-unchanged-since=3", "--prune"))
 
     def test_older_abbreviations(self):
         self.assertEqual(self.tool("ch", "--help"), self.tool("check", "--help"))

@@ -8,6 +8,7 @@ import shutil
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import call, put, values, wait_for_backup
+from tests.e2e.transfer_support import apply
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 
@@ -17,12 +18,8 @@ def now() -> str:
 
 
 class Sources(backup_support.Case):
-    def setUp(self) -> None:
-        super().setUp()
-        self.environment["XDG_STATE_HOME"] = str(self.scratch())
-
     def rollback(self, server: cluster.Daemon, *flags: object, code: int = 0) -> str:
-        return self.ctl(server, "rollback", "", "--prefix", "--from", self.target, "--yes", *flags, code=code)
+        return apply(self, server, "rollback", "", "--prefix", "--from", self.target, *flags, code=code)
 
     def covered_time(self, member: cluster.Daemon) -> str:
         """The current time, once the backup has passed it. Grants advance the log, but not the revision."""
