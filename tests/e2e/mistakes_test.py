@@ -176,25 +176,13 @@ class Flags(support.Case):
 
 
 class Commands(support.Case):
-    def test_arguments_that_mean_something_else_get_a_warning(self):
+    def test_only_arguments_without_an_effect_get_a_warning(self):
         members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
-        for line, warning in (("put a hello world", "quote text that has spaces"), ("get a b c", "extra arguments are ignored"),
-                              ("endpoint health 127.0.0.1:1", "give addresses in --endpoints"),
-                              ("defrag 127.0.0.1:1", "give addresses in --endpoints"),
-                              ("del --prefix /a/*", "a prefix is not a pattern"),
-                              ("get a --password=b", "--password has no effect without --user")):
-            done = tool(members[0], *line.split())
-            self.assertEqual(done.returncode, 0, done)
-            self.assertIn(warning, done.stderr)
+        done = tool(members[0], "get", "a", "--password=b")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertIn("--password has no effect without --user", done.stderr)
         for line in ("put a* b*", "get a b", "del --prefix /a/", "endpoint status", "endpoint hashkv --cluster", "defrag"):
             self.assertEqual(tool(members[0], *line.split())[::2], (0, ""), line)
-
-        proxy = self.proxy(members.endpoints, f"--data-dir={self.scratch()}")
-        for flags, warning in (("--check=grpc:50051", "give an address in --check-address"),
-                               ("--check=none --check-port=1", "--check-port has no effect")):
-            done = command(GATEHOUSECTL, "service", "add", "a", f"--proxy={proxy.endpoint}", f"--port={proxy.port}", *flags.split())
-            self.assertEqual(done.returncode, 0, done)
-            self.assertIn(warning, done.stderr)
 
     def test_trouble_with_a_variable_is_a_sentence(self):
         members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
@@ -203,14 +191,18 @@ class Commands(support.Case):
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stderr, r"\AError: conflicting environment variable: .* unset ETCDCTL_ENDPOINTS\n\Z")
         done = command("env", "ETCDCTL_COMMAND_TIMEOUT=30", *get)
-        self.assertEqual(done.returncode, 0)
-        self.assertRegex(done.stderr, r"\AWarning: ETCDCTL_COMMAND_TIMEOUT is ignored: .*missing unit")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"\AError: ETCDCTL_COMMAND_TIMEOUT: .*missing unit")
 
     def test_commands_for_one_member_say_that_they_reached_a_proxy(self):
         members = self.enterContext(EtcdCluster(3, self.scratch(), kind=OURS))
         proxy = self.proxy(members.endpoints)
         for line in ("endpoint status", "endpoint hashkv", "defrag", f"move-leader {members.id_of(members.leader())}"):
             self.assertIn(f"{proxy.endpoint} is a proxy", tool(proxy, *line.split()).stderr, line)
+        for line in ("endpoint hashkv", "defrag"):
+            done = tool(f"{members[0].endpoint},{proxy.endpoint}", *line.split())
+            self.assertEqual(done.returncode, 1, done)
+            self.assertIn(f"Error: {proxy.endpoint} is a proxy", done.stderr)
         for line in ("endpoint health", "endpoint status --cluster"):
             self.assertEqual(tool(proxy, *line.split())[::2], (0, ""), line)
 

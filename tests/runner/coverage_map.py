@@ -16,7 +16,7 @@ STORE = "conformance/member-grpc-* conformance/member-random-* conformance/odd-v
 FILES = "crash/files crash/kill-short cluster/released cluster/salvage conformance/old-data sim/raft-seeds"
 CLUSTER = "sim/*seeds sim/*replay cluster/failover cluster/mixed cluster/snapshot crash/cluster-five"
 SERVICES = "e2e/local_services e2e/lost_services e2e/service_checks e2e/fleet e2e/host_trouble"
-TOOL = "ctl/differential-member e2e/mistakes e2e/tutorial"
+TOOL = "ctl/differential-member e2e/arguments e2e/mistakes e2e/tutorial"
 BUILD = f"{SMOKE} hardening version readme runner/tools"
 
 ROWS = {
