@@ -122,7 +122,8 @@ Status QueryFields::read(std::string_view query) {
     if (name.empty()) continue;  // "_" is the usual cache buster
     if (!seen.insert(name).second)
       return invalid_argument(std::string(given) + ": repeated parameter");
-    if (given == "encoding") continue;
+    // Clients of etcd's WebSocket gateway may name the method that it uses anyway.
+    if (given == "encoding" || (given == "method" && value == "POST")) continue;
     const std::string_view rest =
         query.substr(static_cast<size_t>(given.data() - query.data()) + given.size());
     GATEHOUSE_RETURN_IF_ERROR(add(given, value, value.empty() && rest.starts_with('=')));
