@@ -10,6 +10,7 @@
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/own_database.h"
 #include "member/history/open_history.h"
+#include "member/history/reports.h"
 #include "member/history/second_cluster.h"
 #include "member/membership/ids.h"
 #include "member/membership/release.h"
@@ -64,6 +65,22 @@ void warn_of_changed_peer_scheme(const Options& options, const membership::Membe
   }
 }
 
+Status v2_keys_error(const Options& options) {
+  std::string directory = history::shell_word(options.data_dir);
+  if (!options.wal_dir.empty()) directory += " --wal-dir=" + history::shell_word(options.wal_dir);
+  const std::vector<std::string> urls = url_texts(options.advertise_client_urls);
+  const std::string endpoint =
+      urls.empty() ? "" : " --endpoints=" + history::shell_word(urls.front());
+  return Status(StatusCode::kFailedPrecondition,
+                options.data_dir +
+                    " has keys in etcd's v2 store, which this member would discard. Save them with "
+                    "`gatehousectl migrate directory " +
+                    directory +
+                    "` and start the member again. Once the cluster runs, and before v2 clients "
+                    "do, run `gatehousectl import-v2 --data-dir=" +
+                    directory + endpoint + "` on one host. Serving them needs --enable-v2");
+}
+
 }  // namespace
 
 void StateMachine::observe(replica::StorageOptions& with) {
@@ -110,6 +127,10 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   const Result<bool> restart = wal::exists(files_, log);
   if (!restart.ok()) return restart.status();
   if (*restart) {
+    if (replica::has_unconverted_v2_keys(files_, env::join_path(with.data_directory, "member"),
+                                         log)) {
+      return v2_keys_error(options_);
+    }
     with.initial_members = members_of_restart(options_);
   } else {
     Result<InitialMembers> initial =

@@ -8,9 +8,12 @@
 namespace gatehouse::ctl {
 
 DataPaths data_paths(const Invocation& in) {
+  return data_paths(in.words[0], in.flags.text("wal-dir"));
+}
+
+DataPaths data_paths(const std::string& directory, const std::string& log) {
   DataPaths paths;
-  paths.member = env::join_path(in.words[0], "member");
-  const std::string& log = in.flags.text("wal-dir");
+  paths.member = env::join_path(directory, "member");
   paths.snap = env::join_path(paths.member, "snap");
   paths.database = env::join_path(paths.snap, "db");
   paths.wal = log.empty() ? env::join_path(paths.member, "wal") : log;

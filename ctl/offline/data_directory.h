@@ -19,6 +19,8 @@ struct DataPaths {
   std::string database;
 };
 
+// `log` is --wal-dir, or empty.
+DataPaths data_paths(const std::string& directory, const std::string& log);
 // Of the directory that is the command's first argument, with its --wal-dir.
 DataPaths data_paths(const Invocation& in);
 // The same for a command with no other argument. Fails where no log is.

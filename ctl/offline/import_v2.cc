@@ -18,6 +18,7 @@ namespace gatehouse::ctl {
 namespace {
 
 namespace pb = etcdserverpb;
+using replica::V2Tree;
 
 // Puts the nodes that the cluster does not have yet, so that it can be run again.
 class Import {
@@ -97,7 +98,7 @@ class Import {
     if (!id) return {};
     pb::LeaseGrantRequest request;
     request.set_id(*id);
-    request.set_ttl((ends_ms - now_ms_) / 1000 + v2keys::kGraceSeconds);
+    request.set_ttl((ends_ms - now_ms_ + 999) / 1000 + v2keys::kGraceSeconds);
     const auto granted = [](const Status& status, const pb::LeaseGrantResponse&) {
       const bool of_earlier_run =
           status.message().find("lease already exists") != std::string::npos;
@@ -135,10 +136,8 @@ Exit run_import_v2(Invocation& in) {
   }
   V2Tree tree;
   env::DiskFileSystem files;
-  const std::string member = env::join_path(in.flags.text("data-dir"), "member");
-  const std::string& log = in.flags.text("wal-dir");
-  CTL_RETURN_IF_ERROR(read_v2_tree(files, env::join_path(member, "snap"),
-                                   log.empty() ? env::join_path(member, "wal") : log, tree));
+  const DataPaths paths = data_paths(in.flags.text("data-dir"), in.flags.text("wal-dir"));
+  CTL_RETURN_IF_ERROR(load_v2_keys(files, paths, tree));
   Import import(dry_run ? nullptr : &in.client(), prefix);
   {
     const Waiting waiting("importing");

@@ -176,12 +176,16 @@ class ClusterCheck {
   void look_at_v2(const MemberState& state) {
     if (!state.release || *state.release >= kFirstRolling) return;
     const Result<httpio::Response> answer = http_get(state.endpoint, tls(), "/v2/keys/");
-    if (!answer.ok() || answer->status != 200) return;  // off, as it is unless --enable-v2 is given
-    const bool keys = answer->body.find("\"nodes\"") != std::string::npos;
-    add(keys ? Verdict::kNote : Verdict::kOk, "v2 data",
-        state.name + (keys ? " has keys of the v2 API, which the v3 API does not serve"
-                           : " serves the v2 API, without any key"),
-        keys ? "programs that need them: gatehousectl import-v2, and --enable-v2" : "");
+    if (answer.ok() && answer->status == 200 &&
+        answer->body.find("\"nodes\"") != std::string::npos) {
+      return add(Verdict::kProblem, "v2 data",
+                 state.name + " has keys of the v2 API, so gatehouse-member refuses its directory",
+                 "delete them, or migrate them: run `gatehousectl migrate directory` after "
+                 "stopping etcd, and `gatehousectl import-v2` once the cluster runs");
+    }
+    // Keys outlive --enable-v2, and a listing omits hidden ones.
+    add(Verdict::kNote, "v2 data", state.name + " lists no v2 keys, but may still store some",
+        "to count them, run `gatehousectl import-v2 --dry-run --data-dir DIRECTORY` on its host");
   }
 
   Result<bool> authentication_enabled() {

@@ -36,18 +36,22 @@ std::string writer_of(const replica::Storage& storage) {
   return meta_number(*storage.backend->read(), schema::kTerm) == 0 ? "etcd 3.4" : "etcd 3.5";
 }
 
-void look_for_v2_keys(env::FileSystem& files, const replica::Storage& storage,
-                      std::vector<Finding>& done) {
-  V2Tree tree;
-  const Status read = read_v2_tree(files, storage.snap_directory, storage.wal_directory, tree);
-  const uint64_t keys = read.ok() ? count_files(tree.keys()) : 0;
-  if (read.ok() && keys == 0) return;
+// Must precede open_storage(), after which a member no longer refuses the directory.
+Exit keep_v2_keys(env::FileSystem& files, const DataPaths& paths, std::vector<Finding>& done) {
+  replica::V2Tree tree;
+  const Status read = replica::read_v2_tree(files, paths.snap, paths.wal, tree);
+  if (!read.ok()) {
+    done.push_back({Verdict::kNote, "v2 keys", "cannot read the v2 keys: " + read.message()});
+    return {};
+  }
+  if (tree.keys().children.empty()) return {};
+  CTL_RETURN_IF_ERROR(save_v2_keys(files, paths, tree));
   done.push_back({Verdict::kNote, "v2 keys",
-                  read.ok() ? "the v2 API has keys of its own: " + std::to_string(keys)
-                            : "cannot read the v2 keys: " + read.message(),
-                  read.ok() ? "programs that need them: copy this directory now, and when the "
-                              "cluster runs: gatehousectl import-v2 --data-dir COPY"
-                            : ""});
+                  "the v2 API has keys of its own: " + std::to_string(count_files(tree.keys())) +
+                      ", saved in " + saved_v2_keys_path(paths),
+                  "once the cluster runs, and before v2 clients do, run `gatehousectl import-v2` "
+                  "with this directory as --data-dir"});
+  return {};
 }
 
 // What 3.6 and later look for in a database: the term, and by whom it was written.
@@ -91,7 +95,6 @@ Exit migrate(env::FileSystem& files, replica::Storage& storage, const log::Logge
     done.push_back({Verdict::kOk, "storage", "nothing to change"});
     return {};
   }
-  look_for_v2_keys(files, storage, done);
   mark_as_converted(storage);
   CTL_RETURN_IF_ERROR(storage.backend->commit());
   done.push_back({Verdict::kOk, "storage", "is that of 3.6 now",
@@ -138,6 +141,8 @@ Exit migrate_in_place(env::FileSystem& files, const replica::StorageOptions& opt
                       std::vector<Finding>& done) {
   const Result<log::Logger> logger = log::create({.level = log::Level::kWarn});
   CTL_RETURN_IF_ERROR(logger.status());
+  CTL_RETURN_IF_FAILED(
+      keep_v2_keys(files, data_paths(options.data_directory, options.wal_directory), done));
   Result<replica::Storage> storage = replica::open_storage(files, options, *logger);
   CTL_RETURN_IF_ERROR(storage.status());
   return migrate(files, *storage, *logger, done);

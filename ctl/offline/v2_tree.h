@@ -1,70 +1,24 @@
-// V2Tree: the store of the v2 API, as etcd up to 3.5 keeps it beside that of v3: a dump in each
-// .snap file, and the requests since then in the log. Replayed, they give what was there last.
-//
-// Foreign bytes: nothing here ends the process. One thread at a time.
+// The v2 keys of a data directory of etcd 3.4 or 3.5. They are in its snapshots and its log, which
+// a member purges, so `migrate directory` saves them for `import-v2` in member/v2-keys.snap. That
+// file has the format of a .snap file.
 #pragma once
 
-#include <cstdint>
-#include <functional>
-#include <map>
 #include <string>
-#include <string_view>
 
 #include "common/base/status.h"
 #include "common/env/file_system.h"
-#include "member/raft/types.h"
+#include "ctl/offline/data_directory.h"
+#include "member/replica/v2_tree.h"
 
 namespace gatehouse::ctl {
 
-class V2Tree {
- public:
-  struct Node {
-    bool directory = false;
-    std::string value;
-    int64_t ends_ns = 0;  // since 1970; 0: never
-    uint64_t modified = 0;
-    std::map<std::string, Node, std::less<>> children;
-  };
+std::string saved_v2_keys_path(const DataPaths& paths);
 
-  // What a cluster begins with.
-  V2Tree();
+// Atomic and durable.
+Status save_v2_keys(env::FileSystem& files, const DataPaths& paths, const replica::V2Tree& tree);
 
-  // The data of a .snap file, in place of all that was there. InvalidArgument: it is no such dump.
-  Status load(std::string_view dump);
-
-  // A committed entry of the log. What was refused then is refused again, and changes nothing.
-  void apply(const raft::Entry& entry);
-
-  // Users' keys: the nodes below it.
-  const Node& keys() const { return root_.children.find("1")->second; }
-  uint64_t index() const { return index_; }
-
- private:
-  struct Request;
-  static bool parse(std::string_view data, Request& request);
-
-  void apply(const Request& request);
-  void put(const Request& request);
-  void create(const Request& request, const std::string& path, bool replace);
-  void update(const Request& request);
-  void remove(const Request& request);
-  void expire(int64_t now_ns);
-
-  Node* find(std::string_view path);
-  // The directory that the path's last name is in; with `make`, made where it is missing. Null:
-  // there is none, or a file is in the way.
-  Node* parent(std::string_view path, bool make);
-
-  Node root_;
-  uint64_t index_ = 0;
-};
-
-// The store as it was when a server stopped that left these directories: the newest dump that can
-// be read, and what the log has committed since.
-Status read_v2_tree(env::FileSystem& files, const std::string& snap_directory,
-                    const std::string& wal_directory, V2Tree& tree);
-
-// How many files are below a directory.
-uint64_t count_files(const V2Tree::Node& directory);
+// The keys in the snapshots and the log or, if those have none left, the saved ones. Changes
+// nothing, and a member may be running on the directory.
+Status load_v2_keys(env::FileSystem& files, const DataPaths& paths, replica::V2Tree& tree);
 
 }  // namespace gatehouse::ctl

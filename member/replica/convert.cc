@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "member/apply/request.h"
+#include "member/membership/release.h"
 #include "member/membership/v2.h"
+#include "member/replica/inherited_log.h"
+#include "member/replica/v2_tree.h"
 #include "member/snap/snap.h"
 #include "proto/membership.pb.h"
 
@@ -89,7 +92,27 @@ bool has_rows_from_before_restore(const Storage& storage, const membership::Memb
          std::ranges::any_of(voters, [&rows](uint64_t id) { return rows.find(id) == nullptr; });
 }
 
+// The storage version is no evidence, because `etcdutl migrate` raises it on a stopped member.
+bool has_run_as_3_6(env::FileSystem& files, const std::string& database) {
+  membership::Cluster cluster(0, 0);
+  const Status read = backend::Backend::inspect(
+      files, database, [&cluster](const backend::Reader& rows) { return cluster.restore(rows); });
+  const auto version = membership::parse_release(cluster.members()->version);
+  return read.ok() && version && *version >= membership::Release{3, 6, 0};
+}
+
 }  // namespace
+
+bool has_unconverted_v2_keys(env::FileSystem& files, const std::string& member_directory,
+                             const std::string& wal_directory) {
+  const auto opened_before = recorded_inherited_index(files, member_directory);
+  if (opened_before.ok() && opened_before->has_value()) return false;
+  const std::string snap_directory = env::join_path(member_directory, "snap");
+  V2Tree tree;
+  return read_v2_tree(files, snap_directory, wal_directory, tree).ok() &&
+         !tree.keys().children.empty() &&
+         !has_run_as_3_6(files, env::join_path(snap_directory, "db"));
+}
 
 Status convert_membership(env::FileSystem& files, Storage& storage, membership::Cluster& cluster,
                           const log::Logger& logger) {

@@ -4,6 +4,8 @@
 // alone).
 #pragma once
 
+#include <string>
+
 #include "common/base/status.h"
 #include "common/env/file_system.h"
 #include "common/log/log.h"
@@ -11,6 +13,12 @@
 #include "member/replica/storage.h"
 
 namespace gatehouse::replica {
+
+// Whether the v2 store has users' keys, which a member would neither serve nor keep. False once
+// open_storage() has opened the directory, or the cluster has reached version 3.6. Also false if
+// the log cannot be read, which open_storage() reports. Changes nothing. Blocks.
+bool has_unconverted_v2_keys(env::FileSystem& files, const std::string& member_directory,
+                             const std::string& wal_directory);
 
 // Makes the rows say what the snapshot and the log say as of the database's index: after
 // `cluster` was restored from the rows, before anything else is made of `storage`. Nothing is done

@@ -6,12 +6,17 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "common/base/result.h"
 #include "common/env/file_system.h"
 
 namespace gatehouse::replica {
+
+// Nothing if no index is recorded yet. Blocks.
+Result<std::optional<uint64_t>> recorded_inherited_index(env::FileSystem& files,
+                                                         const std::string& member_directory);
 
 // The recorded index. If there is none, durably records and returns `last_index`. Blocks.
 Result<uint64_t> last_inherited_index(env::FileSystem& files, const std::string& member_directory,

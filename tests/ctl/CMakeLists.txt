@@ -1,5 +1,5 @@
 gatehouse_test(test_ctl
-  SOURCES client_test.cc command_line_test.cc database_file_test.cc text_test.cc txn_language_test.cc v2_tree_test.cc
+  SOURCES client_test.cc command_line_test.cc database_file_test.cc text_test.cc txn_language_test.cc
           watch_language_test.cc words_test.cc diagnosis_test.cc
   DEPS ctl common_codec common_env common_httpio common_loop common_net common_rpc member_backend member_mvcc
   LABELS ctl)

@@ -51,22 +51,23 @@ def old_cluster(tool, work):
     flags = ["--enable-v2", "--snapshot-count=20", "--experimental-peer-skip-client-san-verification"]
     with cluster.EtcdCluster(1, directory=work / "old", flags=flags) as old:
         member = old.members[0]
-        for i in range(40):  # past a snapshot, which holds the v2 store
-            request = urllib.request.Request(f"http://{member.endpoint}/v2/keys/old{i}", data=b"value=x", method="PUT",
-                                             headers={"content-type": "application/x-www-form-urlencoded"})
-            urllib.request.urlopen(request, timeout=10).close()
         at = f"--endpoints={member.endpoint}"
         check(tool.run(at, "put", "a", "1").returncode == 0, "put")
-        tool.expect(0, ["note     versions        m0 3.4.", "stop all members, then start all", "ok       alarms", "keys of the v2 API",
+        tool.expect(0, ["note     versions        m0 3.4.", "stop all members, then start all", "ok       alarms", "lists no v2 keys",
                         "ok       data", "ok       authentication  off"], at, "migrate", "check")
-        told = json.loads(tool.run(at, "migrate", "check", "-w", "json").stdout)
-        check({"versions", "size", "data", "v2 data", "authentication", "alarms", "flags"} <= {each["about"] for each in told},
-              f"json: {told}")
         variables = work / "etcd.env"
         variables.write_text('# as Debian has it\nETCD_NAME="x"\nETCD_NO_SUCH_FLAG=1\nETCD_HEARTBEAT_INTERVAL=zz\n')
         tool.expect(1, ["problem  flags", "etcd.env", "zz"], at, "migrate", "check", f"--environment-file={variables}")
         variables.write_bytes(b'\xef\xbb\xbfETCD_NAME=x\r\n  ETCD_DATA_DIR=/x\r\nETCD_HEARTBEAT_INTERVAL="50" \r\n')
         tool.expect(0, ["etcd.env: all have their effect"], at, "migrate", "check", f"--environment-file={variables}")
+        for i in range(40):  # past a snapshot, which holds the v2 store
+            request = urllib.request.Request(f"http://{member.endpoint}/v2/keys/old{i}", data=b"value=x", method="PUT",
+                                             headers={"content-type": "application/x-www-form-urlencoded"})
+            urllib.request.urlopen(request, timeout=10).close()
+        tool.expect(1, ["problem  v2 data", "keys of the v2 API", "import-v2"], at, "migrate", "check")
+        told = json.loads(tool.run(at, "migrate", "check", "-w", "json").stdout)
+        check({"versions", "size", "data", "v2 data", "authentication", "alarms", "flags"} <= {each["about"] for each in told},
+              f"json: {told}")
         tool.expect(1, ["held by another process", "--timeout"], "migrate", "directory", member.data_dir, "--timeout=100ms")
         member.stop()
         kept = work / "stopped"

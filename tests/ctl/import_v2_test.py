@@ -1,14 +1,16 @@
 #!/usr/bin/env tests/python
 """`gatehousectl import-v2`: what an etcd 3.4 that was killed has of v2, in a snapshot and in the log after it, is in a new
-cluster, node for node; and a second run changes nothing.
+cluster, node for node; and a second run changes nothing. A member refuses that directory, and its remedy keeps every node.
 
     import_v2_test.py --ctl PROGRAM --member PROGRAM
 """
 
 import argparse
+import hashlib
 import json
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -38,6 +40,33 @@ def contents(client: Client) -> dict[str, tuple[str | None, bool]]:
         if "node" in answer:
             add(answer["node"])
     return found
+
+
+def digests(directory: pathlib.Path) -> dict[pathlib.Path, bytes]:
+    return {path: hashlib.sha256(path.read_bytes()).digest() for path in directory.rglob("*") if path.is_file()}
+
+
+def take_over(member: cluster.Member, options: argparse.Namespace) -> dict[str, tuple[str | None, bool]]:
+    """Starts Gatehouse in place of the stopped etcd, and follows the refusal. Returns what v2 clients then find."""
+    member.argv[0] = options.member
+    before = digests(member.data_dir)
+    member.spawn()
+    assert member.process.wait(30) == 1, member.log()
+    assert digests(member.data_dir) == before, "the refusal has changed the directory"
+    save, restore = ([options.ctl, *shlex.split(words)] for words in re.findall(r"`gatehousectl (.*?)`", member.log())[:2])
+    subprocess.run(save, check=True, stdout=subprocess.DEVNULL)
+    member.start()
+    subprocess.run([*restore, "--dry-run"], check=True, stdout=subprocess.DEVNULL)
+    for i in range(20):  # past a snapshot, which has no v2 keys
+        subprocess.run([options.ctl, f"--endpoints={member.endpoint}", "put", f"v3-{i}", "x"], check=True, stdout=subprocess.DEVNULL)
+    cluster.wait_for(lambda: set((member.data_dir / "member/snap").glob("*.snap")) - set(before), "a snapshot")
+    member.stop()
+    for path in before:
+        if path.suffix == ".snap":
+            path.unlink(missing_ok=True)  # as the purge does
+    member.start()
+    subprocess.run(restore, check=True, stdout=subprocess.DEVNULL)
+    return contents(Client(member.endpoint))
 
 
 def main() -> int:
@@ -70,6 +99,8 @@ def main() -> int:
                 again = subprocess.run(run, check=True, stdout=subprocess.PIPE, text=True).stdout
                 assert "were there already" in again, again
                 assert contents(Client(new.endpoints[0]))["/a"] == ("newer", False), "a second run has overwritten a key"
+            got = take_over(old.members[0], options)
+            assert got == wanted, f"got {got}\nwanted {wanted}"
     return 0
 
 
