@@ -19,6 +19,7 @@
 #include "member/peers/hashes.h"
 #include "member/replica/convert.h"
 #include "member/replica/force_new_cluster.h"
+#include "member/replica/lost_entries.h"
 #include "member/schema/member_json.h"
 #include "member/schema/meta.h"
 #include "member/settings.h"
@@ -162,7 +163,7 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
   GATEHOUSE_RETURN_IF_ERROR(cluster->restore(*reader));
   GATEHOUSE_RETURN_IF_ERROR(replica::convert_membership(files_, storage, *cluster, logger_));
   GATEHOUSE_RETURN_IF_ERROR(
-      history::check_force_is_intended(files_, options_, *cluster, storage.restored, dialing));
+      history::check_force_is_intended(files_, options_, *cluster, storage.restored));
   GATEHOUSE_RETURN_IF_ERROR(check_own_database(files_, env::join_path(options_.data_dir, "member"),
                                                storage, *cluster->members(),
                                                options_.force_new_cluster));
@@ -186,7 +187,9 @@ Status StateMachine::open(const tls::ReloadingContext* dialing, std::function<vo
     // After a crash from here on, the data does not pass for its former history.
     GATEHOUSE_RETURN_IF_ERROR(history_file(files_, options_).unseal());
     GATEHOUSE_RETURN_IF_ERROR(replica::force_new_cluster(storage, *cluster->members(), logger_));
+    GATEHOUSE_RETURN_IF_ERROR(replica::clear_lost_entries(files_, storage.snap_directory));
   }
+  GATEHOUSE_RETURN_IF_ERROR(history::record_force(files_, options_));
 
   lease::Options lease_options;
   lease_options.minimum_ttl =

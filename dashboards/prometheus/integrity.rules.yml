@@ -32,6 +32,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A member still has --force-new-cluster.
-          description: "{{ $labels.instance }} discards the writes that it lacks if it starts first after an outage."
+          description: "{{ $labels.instance }} will refuse to restart with that flag, because its cluster has grown."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#conflicting-data'
           action: Remove the flag from its configuration, and restart it.

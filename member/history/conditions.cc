@@ -169,8 +169,8 @@ std::vector<Condition> conditions_of(Row row, const Situation& s) {
     conditions.push_back(
         {"leftover_force",
          false,
-         "this member was started with --force-new-cluster (ETCD_FORCE_NEW_CLUSTER). If it starts "
-         "first after an outage, it forces again and discards the writes that it lacks",
+         "this member was started with --force-new-cluster (ETCD_FORCE_NEW_CLUSTER). Now that the "
+         "cluster has grown, it will refuse to restart with that flag",
          {"Remove the flag, and restart this member"}});
   }
   return conditions;

@@ -43,33 +43,32 @@ std::vector<PeerHistory> running_among(Targets targets, const member::Options& o
   return running;
 }
 
-bool has_running_quorum(const Targets& others, const member::Options& options,
-                        const membership::Cluster& cluster, const tls::ReloadingContext* dialing) {
-  const size_t running = running_among(others, options, cluster, dialing).size();
-  return running > 0 && running + 1 > (others.size() + 1) / 2;
+std::string force_marker(const member::Options& options) {
+  return env::join_path(options.data_dir, "member/.forced");
 }
 
 }  // namespace
 
 Status check_force_is_intended(env::FileSystem& files, const member::Options& options,
-                               const membership::Cluster& cluster, const raft::Restored& log,
-                               const tls::ReloadingContext* dialing) {
-  const std::string directory = env::join_path(options.data_dir, "member");
-  const std::string marker = env::join_path(directory, ".forced");
+                               const membership::Cluster& cluster, const raft::Restored& log) {
+  if (!options.force_new_cluster || other_voters(cluster, log).empty()) return Status();
+  const std::string marker = force_marker(options);
   const Result<bool> was_forced = files.exists(marker);
-  GATEHOUSE_RETURN_IF_ERROR(was_forced.status());
-  if (*was_forced != options.force_new_cluster) {
-    GATEHOUSE_RETURN_IF_ERROR(*was_forced ? files.remove_file(marker)
-                                          : files.open(marker, env::OpenMode::kCreate).status());
-    return files.sync_directory(directory);
-  }
-  if (!*was_forced || !has_running_quorum(other_voters(cluster, log), options, cluster, dialing))
-    return Status();
-  return Status(
-      StatusCode::kFailedPrecondition,
-      "--force-new-cluster (ETCD_FORCE_NEW_CLUSTER) is still set from the previous start, "
-      "and would split the running cluster. Remove it. To force a new cluster anyway, delete " +
-          marker);
+  if (!was_forced.ok() || !*was_forced) return was_forced.status();
+  return Status(StatusCode::kFailedPrecondition,
+                "--force-new-cluster (ETCD_FORCE_NEW_CLUSTER) is still set from the previous "
+                "start, and would remove the other members and discard the writes that only they "
+                "have. Remove it. To force a new cluster anyway, delete " +
+                    marker);
+}
+
+Status record_force(env::FileSystem& files, const member::Options& options) {
+  const std::string marker = force_marker(options);
+  const Result<bool> was_forced = files.exists(marker);
+  if (!was_forced.ok() || *was_forced == options.force_new_cluster) return was_forced.status();
+  GATEHOUSE_RETURN_IF_ERROR(*was_forced ? files.remove_file(marker)
+                                        : files.open(marker, env::OpenMode::kCreate).status());
+  return files.sync_directory(env::join_path(options.data_dir, "member"));
 }
 
 uint64_t term_of_running_cluster(const member::Options& options, const membership::Cluster& cluster,

@@ -10,11 +10,14 @@
 
 namespace gatehouse::history {
 
-// Fails if --force-new-cluster was also set at the previous start, and enough voters are running
-// for a quorum with this member. Otherwise records whether the flag is set now.
+// Fails if --force-new-cluster was also set at the previous start, and there are other voters.
+// Whether they are running does not matter: after an outage, they may only be slower to start.
 Status check_force_is_intended(env::FileSystem& files, const member::Options& options,
-                               const membership::Cluster& cluster, const raft::Restored& log,
-                               const tls::ReloadingContext* dialing);
+                               const membership::Cluster& cluster, const raft::Restored& log);
+
+// Durably records whether --force-new-cluster is set. Call it after the force is in the log, so
+// that an interrupted force can be repeated, and before the member serves.
+Status record_force(env::FileSystem& files, const member::Options& options);
 
 // The latest term in which one of the other members has a leader now, or 0. A force that records
 // it lets them see that they have outlived it.

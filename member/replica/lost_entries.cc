@@ -25,13 +25,17 @@ Status mark_lost_entries(env::FileSystem& files, const std::string& snap_directo
 }
 
 Status check_lost_entries(env::FileSystem& files, const std::string& snap_directory,
-                          uint64_t member_id, bool accept_loss) {
+                          uint64_t member_id) {
   const std::string path = env::join_path(snap_directory, kLostEntriesMarker);
   const Result<bool> marked = files.exists(path);
   if (!marked.ok() || !*marked) return marked.status();
-  if (!accept_loss) {
-    return lost_entries_error(member_id, path + " records that acknowledged entries are missing");
-  }
+  return lost_entries_error(member_id, path + " records that acknowledged entries are missing");
+}
+
+Status clear_lost_entries(env::FileSystem& files, const std::string& snap_directory) {
+  const std::string path = env::join_path(snap_directory, kLostEntriesMarker);
+  const Result<bool> marked = files.exists(path);
+  if (!marked.ok() || !*marked) return marked.status();
   GATEHOUSE_RETURN_IF_ERROR(files.remove_file(path));
   return files.sync_directory(snap_directory);
 }

@@ -25,8 +25,11 @@ Status lost_entries_error(uint64_t member_id, std::string_view evidence);
 // Creates the marker durably. Blocks.
 Status mark_lost_entries(env::FileSystem& files, const std::string& snap_directory);
 
-// lost_entries_error() if the marker exists. With `accept_loss` the marker is removed instead.
+// lost_entries_error() if the marker exists.
 Status check_lost_entries(env::FileSystem& files, const std::string& snap_directory,
-                          uint64_t member_id, bool accept_loss);
+                          uint64_t member_id);
+
+// Durably removes the marker, if any, once a force has made this data the cluster's. Blocks.
+Status clear_lost_entries(env::FileSystem& files, const std::string& snap_directory);
 
 }  // namespace gatehouse::replica

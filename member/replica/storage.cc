@@ -172,8 +172,10 @@ class Opener {
     }
     storage_.log = std::move(opened->log);
     storage_.identity = opened->identity;
-    GATEHOUSE_RETURN_IF_ERROR(check_lost_entries(
-        files_, storage_.snap_directory, storage_.identity.node_id, options_.accept_lost_entries));
+    if (!options_.accept_lost_entries) {
+      GATEHOUSE_RETURN_IF_ERROR(
+          check_lost_entries(files_, storage_.snap_directory, storage_.identity.node_id));
+    }
     return restore(start, std::move(*opened));
   }
 

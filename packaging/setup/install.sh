@@ -213,7 +213,7 @@ unit_settings() {
   forced='^ *ETCD_FORCE_NEW_CLUSTER='
   cat <<END
 [Service]
-# Forcing a new cluster again at the next start would split the cluster.
+# Once the cluster has grown, the member would refuse to restart with this setting.
 ExecStartPost=-+/bin/sh -c '! grep -q "$forced" $current || sed -i --follow-symlinks "/$forced/s/^/#/" $current'
 END
   # --init cannot reach the hosts' settings.

@@ -211,6 +211,9 @@ class SoleVoter(AutopilotCase):
         self.assertIn("is still set from the previous start", self.founder.log())
         for member in added:
             member.kill()
+        self.founder.spawn()
+        self.assertEqual(self.founder.process.wait(30), 1)
+        (self.founder.data_dir / "member/.forced").unlink()
         self.founder.start()
         self.assertEqual(list(self.listed(self.founder)), [self.founder.name])
 

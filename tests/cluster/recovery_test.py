@@ -5,6 +5,7 @@ import json
 import pathlib
 import re
 import shutil
+import socket
 import subprocess
 import time
 
@@ -117,6 +118,63 @@ class Recovery(HistoryCase):
         survivor.stop()
         survivor.start()
         self.assertNotIn("leftover_force", self.findings(members))
+
+    def refuse_leftover_force(self, member):
+        """Returns the file whose deletion the refusal offers."""
+        member.argv.append("--force-new-cluster")
+        member.spawn()
+        self.assertEqual(member.process.wait(30), 1)
+        member.argv.remove("--force-new-cluster")
+        return pathlib.Path(re.findall(r"is still set from the previous start.* delete (/\S+\.forced)", member.log())[-1])
+
+    def forced_and_grown(self):
+        members = self.start(self.plain())
+        survivor, *lost = members
+        for member in lost:
+            wipe(member)
+        self.force(survivor)
+        for member in lost:
+            self.add(member, survivor)
+        return members
+
+    def test_a_leftover_force_is_refused_after_an_outage(self):
+        survivor, *others = members = self.forced_and_grown()
+        survivor.stop()
+        wait_for(lambda: put(others[0], "later") is None, "a write")
+        for member in others:
+            member.kill()
+        self.refuse_leftover_force(survivor)
+        members.start()
+        self.assertEqual(keys(survivor), ["canary", "later"])
+
+    def test_only_a_force_that_happens_accepts_lost_entries(self):
+        survivor, *_ = members = self.forced_and_grown()
+        for member in members:
+            member.kill()
+        loss = survivor.data_dir / "member/snap/lost-entries"
+        loss.touch()
+        marker = self.refuse_leftover_force(survivor)
+        self.assertTrue(loss.exists())
+        marker.unlink()
+        self.force(survivor)
+        self.assertFalse(loss.exists())
+        self.assertEqual(list(self.listed(survivor)), [survivor.name])
+
+    def test_an_interrupted_force_can_be_repeated(self):
+        survivor, *lost = members = self.start(self.plain())
+        for member in members:
+            member.kill()
+        # A force first asks its peers for their terms. These never answer, which holds it there.
+        peers = [self.enterContext(socket.create_server(("127.0.0.1", int(member.peer_url.rpartition(":")[2])))) for member in lost]
+        survivor.argv.append("--force-new-cluster")
+        survivor.spawn()
+        peers[0].settimeout(30)
+        with peers[0].accept()[0]:
+            survivor.kill()
+        for peer in peers:
+            peer.close()
+        survivor.start()
+        self.assertEqual(list(self.listed(survivor)), [survivor.name])
 
     def test_a_proxy_does_not_follow_a_founder_that_returns_first_and_empty(self):
         members = self.grown()

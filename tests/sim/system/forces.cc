@@ -168,13 +168,23 @@ void leftover_force(Deployment& deployment) {
   deployment.await_recovery();
   require_condition(deployment, survivor, "leftover_force");
 
+  // After an outage, the survivor is the first to start.
+  std::vector<MemberHost*> down;
+  if (deployment.world().kernel.one_in(2)) {
+    deployment.world().promised_from_ms = kNever;
+    for (MemberHost& member : deployment.world().members) {
+      if (&member != &survivor) down.push_back(&member);
+    }
+  }
   deployment.kill(survivor);
+  for (MemberHost* member : down) deployment.kill(*member);
   deployment.allow_exit(&survivor);
   deployment.start(survivor, /*join=*/false, {"--force-new-cluster"});
   if (survivor.alive()) deployment.world().kernel.fail_safety("a leftover flag split the cluster");
   deployment.kill(survivor);
   deployment.allow_exit(nullptr);
   deployment.start(survivor);
+  for (MemberHost* member : down) deployment.start(*member);
   deployment.finish();
 }
 
