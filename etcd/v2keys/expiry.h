@@ -3,6 +3,13 @@
 // the node still has the lease that says its end, so only one of them succeeds. Each waits a moment
 // of its own before, in which it mostly hears that another was first.
 //
+// The time of day only says when to ask for the lease. A node is deleted once its time to live has
+// provably passed, by either of two monotonic clocks:
+//
+// - the leader's: less than kGraceSeconds are left of the lease;
+// - this server's, counted from when it first saw the node. An election restarts the lease, but not
+//   this count.
+//
 // What has an end is read from the store once, then followed by a watch. One for each server is
 // enough.
 //
@@ -11,6 +18,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -38,15 +46,21 @@ class Expiry final : private StoreWatch::Reader {
   size_t nodes() const { return nodes_.size(); }
 
  private:
-  static constexpr uint64_t kMaxDelayMs = 400;  // etcd looks twice a second
+  static constexpr int64_t kMinDelayMs = 50;   // a lease starts a moment after the writer's clock
+  static constexpr int64_t kMaxDelayMs = 350;  // etcd looks twice a second
   static constexpr size_t kEndsAtOnce = 64;
-  static constexpr uint64_t kRetryMs = 1000;
+  static constexpr int64_t kRetryMs = 1000;
 
+  // Times are the executor's.
   struct Ending {
-    int64_t ends_ms = 0;
     int64_t lease = 0;
+    int64_t revision = 0;       // of the write that attached the lease
+    int64_t granted_by_ms = 0;  // the lease is at least this old
+    int64_t due_ms = 0;         // when to ask for it
+    bool listed = true;         // false while a new listing has not reached it
   };
 
+  int64_t now_ms() const { return static_cast<int64_t>(executor_.now_ms()); }
   rpc::CallOptions call_options() const;
 
   // Reads the keys from `key` on, as they were at the revision; 0: as they are.
@@ -57,23 +71,31 @@ class Expiry final : private StoreWatch::Reader {
   void on_revision_end() override { wait_for_next(); }
   void on_watch_end(int64_t compacted) override;
 
+  bool is_known(const std::string& key, int64_t lease, int64_t revision) const;
   void note(const mvccpb::KeyValue& kv);
   void forget(const std::string& key);
 
+  void schedule(const std::string& key, int64_t wait_ms);
   void wait_for_next();
   void end_due();
-  void end(const std::string& key, int64_t lease);
+  // Drops the answer if the node has changed meanwhile. After a failure, the node is due again.
+  using OnAnswer = std::function<void(std::string_view message)>;
+  void call(const std::string& key, std::string_view method, std::string_view request,
+            const OnAnswer& on_answer);
+  void ask_for_lease(const std::string& key);
+  void on_lease(const std::string& key, std::string_view message);
+  void end(const std::string& key);
 
   env::Executor& executor_;
   rpc::CallTarget& store_;
   rpc::CallTarget& watches_;
   const Layout layout_;
-  const uint64_t delay_ms_;
+  const int64_t delay_ms_;
   client::Pager pager_{etcd::kAllKeys};
 
   // By their keys in v3.
   std::map<std::string, Ending> nodes_;
-  std::set<std::pair<int64_t, std::string>> by_end_;
+  std::set<std::pair<int64_t, std::string>> by_due_;  // those that are not under way
   std::map<std::string, std::unique_ptr<rpc::ClientCall>> under_way_;
 
   std::unique_ptr<rpc::ClientCall> reading_;

@@ -6,7 +6,6 @@ namespace gatehouse::v2keys {
 
 namespace {
 
-constexpr int64_t kEpochMs = 1'577'836'800'000;  // 2020-01-01
 constexpr int kSumBits = 22;
 constexpr int64_t kSumMask = (int64_t{1} << kSumBits) - 1;
 constexpr int64_t kMaxTicks = (int64_t{1} << (63 - kSumBits)) - 1;

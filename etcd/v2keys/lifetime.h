@@ -1,5 +1,5 @@
-// When a node of v2 ends is part of its lease's ID. v3 knows the end of a lease only at the leader,
-// and moves it when the leader changes; so every member can tell it, and it stays what was asked.
+// A node with a time to live has a lease, whose ID holds the end by the writer's clock. Responses
+// report that time, and expiry.h takes it as a hint. It never decides that the node has ended.
 //
 //   63   62 ... 22                          21 ... 0
 //   0    milliseconds since 2020 (to 2089)  a checksum over them and the path
@@ -17,6 +17,9 @@
 namespace gatehouse::v2keys {
 
 inline constexpr int64_t kGraceSeconds = 10;
+
+// Leases hold only ends after this one, 2020-01-01.
+inline constexpr int64_t kEpochMs = 1'577'836'800'000;
 
 // The lease for a node at this path. Nothing for an end that no lease can have: the node is
 // permanent, as etcd's is with an end after 2262. Times are milliseconds since 1970.

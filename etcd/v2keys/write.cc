@@ -1,5 +1,6 @@
 #include "etcd/v2keys/write.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "etcd/client/methods.h"
@@ -101,7 +102,9 @@ std::optional<Response> Write::unmet(const Present& present) const {
 Step Write::with_lease(const std::string& path, const std::function<Step()>& then) {
   constexpr uint64_t kMaxTtlSeconds = uint64_t{1} << 40;
   if (!request_.ttl_s || *request_.ttl_s > kMaxTtlSeconds) return then();
-  const int64_t ends_ms = now_ms_ + static_cast<int64_t>(*request_.ttl_s) * 1000;
+  // A clock that has not been set must not make the node permanent.
+  const int64_t ends_ms =
+      std::max(now_ms_, kEpochMs + 1) + static_cast<int64_t>(*request_.ttl_s) * 1000;
   return grant(path, ends_ms, then);
 }
 

@@ -16,6 +16,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -243,6 +244,35 @@ def check_shared_store(client: Client) -> list[str]:
     return wrong
 
 
+def lease_id(path: str, ends_ms: int) -> int:
+    """As in etcd/v2keys/lifetime.h."""
+    ticks = ends_ms - 1_577_836_800_000
+    crc = 0xFFFFFFFF
+    for byte in path.encode() + ticks.to_bytes(8, "little"):
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return ticks << 22 | ~crc & (1 << 22) - 1
+
+
+def check_wrong_clocks(client: Client) -> list[str]:
+    """Nodes as a server writes them whose clock is a day behind or ahead."""
+    def write(key: str, ttl_s: int, skew_days: int) -> None:
+        lease = str(lease_id(key.rstrip("/"), int(time.time() + ttl_s + skew_days * 86400) * 1000))
+        ask_v3(client, "lease/grant", {"ID": lease, "TTL": ttl_s + 10})
+        ask_v3(client, "kv/put", {"key": "/v2" + key, "value": "", "lease": lease})
+
+    write("/clock/lock", 1000, -1)
+    write("/clock/file", 1, -1)
+    write("/clock/directory/", 1, +1)
+    client.ask("PUT /clock/directory/a < value=1")
+    cluster.wait_for(lambda: client.ask("GET /clock/file")[0] == 404, "a file to expire")
+    if b"expiration" not in client.ask("GET /clock/lock")[2]:
+        return ["a writer's slow clock has made a key expire early"]
+    cluster.wait_for(lambda: client.ask("GET /clock/directory/a")[0] == 404, "a directory to expire with its contents")
+    return []
+
+
 # With the etcdctl of 3.4 in its v2 mode.
 ETCDCTL = [("mk /ctl/a 1", "1"), ("mk /ctl/a 2", "Error:  105: Key already exists (/ctl/a) [INDEX]"), ("set /ctl/a 2", "2"),
            ("set --swap-with-value 9 /ctl/a 3", "Error:  101: Compare failed ([9 != 2]) [INDEX]"), ("update /ctl/a 4", "4"),
@@ -296,7 +326,7 @@ def main() -> int:
         if not options.proxy:
             wrong += check_paths(client, options.members, ours)
         if ours:
-            wrong += check_shared_store(client)
+            wrong += check_shared_store(client) + check_wrong_clocks(client)
     for each in wrong:
         print(each, file=sys.stderr)
     return 1 if wrong else 0

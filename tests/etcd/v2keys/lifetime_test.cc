@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "etcd/v2keys/operation.h"
+
 namespace gatehouse::v2keys {
 namespace {
 
@@ -26,6 +28,16 @@ TEST(Lifetime, HasNoLeaseWhereItEndsAfterAllLeases) {
   EXPECT_TRUE(lease_for("/a", 3'700'000'000'000).has_value());
   EXPECT_EQ(lease_for("/a", 3'800'000'000'000), std::nullopt);
   EXPECT_EQ(lease_for("/a", INT64_MAX), std::nullopt);
+}
+
+TEST(Lifetime, OfAWriteIsLimitedEvenIfTheClockIsUnset) {
+  const Layout layout("/v2");
+  Request request;
+  request.method = Method::kPut;
+  request.path = "/a";
+  request.ttl_s = 0;
+  const Step first = make_operation(layout, request, /*now_ms=*/0)->begin();
+  EXPECT_EQ(std::get<Call>(first).method, "/etcdserverpb.Lease/LeaseGrant");
 }
 
 }  // namespace
