@@ -143,8 +143,8 @@ Command migrate_commands() {
                .arguments = "<data directory>",
                .summary = "Converts the data directory of a stopped etcd 3.4 or later",
                .details = "Converts the data directory of a stopped etcd 3.4 or 3.5 to storage "
-                          "version 3.6 and reports the changes. Keep a copy of the directory until "
-                          "the cluster is running again.",
+                          "version 3.6, saves its v2 keys for import-v2, and reports the changes. "
+                          "Keep a copy of the directory until the cluster is running again.",
                .flags = {wal_flag,
                          {"dry-run", kBool, "",
                           "convert a temporary copy, created inside the data directory"},

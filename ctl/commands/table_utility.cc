@@ -191,8 +191,8 @@ std::vector<Command> utility_commands() {
        .summary = "Imports v2 keys from a stopped etcd's data directory into a cluster",
        .details = "Imports the separate v2 store of etcd 3.5 or older into the cluster's v3 store, "
                   "where members and proxies with --enable-v2 serve it.\n\nUse the directory of a "
-                  "stopped member, or a copy; it is not modified. Existing keys are not "
-                  "overwritten, so the command is safe to repeat.",
+                  "stopped etcd, a copy, or one that migrate directory has converted; it is not "
+                  "modified. Existing keys are not overwritten, so the command is safe to repeat.",
        .flags = {{"data-dir", kString, "", "the data directory of etcd 3.4 or 3.5", 0, true},
                  {"wal-dir", kString, "", "WAL directory (default: inside the data directory)"},
                  {"prefix", kString, "/v2", "the servers' --v2-key-prefix"},

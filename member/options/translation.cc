@@ -263,8 +263,7 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
   options->force_new_cluster = values.boolean("force-new-cluster");
   if (options->force_new_cluster) {
     options->warnings.emplace_back(
-        "--force-new-cluster removes all other members at each start; unset it once the member is "
-        "running");
+        "--force-new-cluster removes all other members; unset it once the member is running");
     options->warnings.emplace_back(
         "--force-new-cluster reuses the revisions that this member lacks; restart the clients that "
         "watch or cache keys");
