@@ -8,22 +8,6 @@
 
 namespace gatehouse {
 
-namespace {
-
-// YAML allows no tabs there; in an editor they look as right as spaces.
-void append_indentation(std::string& text, std::string_view& line) {
-  constexpr size_t kTabWidth = 8;
-  const size_t end = std::min(line.find_first_not_of(" \t"), line.size());
-  size_t column = 0;
-  for (const char c : line.substr(0, end)) {
-    column += c == '\t' ? kTabWidth - column % kTabWidth : 1;
-  }
-  text.append(column, ' ');
-  line.remove_prefix(end);
-}
-
-}  // namespace
-
 Result<PlainText> plain_text(std::string_view bytes) {
   const std::string utf8 = utf8_of_saved_text(bytes);
   std::string_view rest = utf8;
@@ -32,8 +16,7 @@ Result<PlainText> plain_text(std::string_view bytes) {
   plain.text.reserve(rest.size());
   for (int line = 1; !rest.empty(); ++line) {
     const size_t end = std::min(rest.find_first_of("\r\n"), rest.size());
-    std::string_view words = rest.substr(0, end);
-    append_indentation(plain.text, words);
+    const std::string_view words = rest.substr(0, end);
     const bool latin1 = !is_utf8(words);
     if (latin1 && plain.latin1_line == 0) plain.latin1_line = line;
     for (const char c : words) {

@@ -16,7 +16,7 @@ struct PlainText {
 };
 
 // Takes UTF-8, UTF-16 and UTF-32 with and without a byte-order mark, and lines that end in "\n",
-// "\r\n" or "\r", indented by spaces or tabs. InvalidArgument, "<line>: …", for control characters:
+// "\r\n" or "\r". Nothing else is altered. InvalidArgument, "<line>: …", for control characters:
 // no format of text has them, and yaml-cpp would take one of them for the end of the file.
 Result<PlainText> plain_text(std::string_view bytes);
 
