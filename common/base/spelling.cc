@@ -20,6 +20,9 @@ size_t typos_between(const std::string& a, const std::string& b) {
   return distance == 2 && std::ranges::is_permutation(a, b) ? 1 : distance;
 }
 
+// Two edits turn most short words into some name.
+size_t tolerated_typos(const std::string& letters) { return letters.size() < 6 ? 1 : 2; }
+
 }  // namespace
 
 size_t edit_distance(std::string_view a, std::string_view b) {
@@ -37,6 +40,11 @@ size_t edit_distance(std::string_view a, std::string_view b) {
   return row[b.size()];
 }
 
+bool is_misspelling(std::string_view word, std::string_view name) {
+  const std::string letters = without_case_and_separators(word);
+  return typos_between(letters, without_case_and_separators(name)) <= tolerated_typos(letters);
+}
+
 std::string nearest_name(std::string_view word, std::span<const std::string> names) {
   constexpr size_t kMinPartLetters = 4;
   constexpr size_t kMaxWordBytes = 128;  // bounds the time that a file of long keys can take
@@ -44,9 +52,7 @@ std::string nearest_name(std::string_view word, std::span<const std::string> nam
   const std::string letters = without_case_and_separators(word);
   std::string closest;
   std::string containing;
-  // Two edits turn most short words into some name.
-  const size_t tolerated = letters.size() < 6 ? 1 : 2;
-  size_t least = tolerated + 1;
+  size_t least = tolerated_typos(letters) + 1;
   for (const std::string& name : names) {
     const std::string other = without_case_and_separators(name);
     const size_t distance = typos_between(letters, other);

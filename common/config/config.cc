@@ -35,6 +35,14 @@ std::string suggestion(const std::string& nearest) {
   return nearest.empty() ? "" : "; did you mean " + nearest + "?";
 }
 
+// Kubernetes sets these for a Service whose name matches the prefix.
+bool is_service_link(std::string_view name) {
+  return name.ends_with("_PORT") || name.find("_PORT_") != std::string_view::npos ||
+         name.ends_with("_SERVICE_HOST");
+}
+
+bool turns_on(std::string_view text) { return !text.empty() && text != "false"; }
+
 // Why a name or path is probably not what its author meant, or "". Does not quote the text.
 std::string doubt_about_text(const std::string& text) {
   if (text == "true" || text == "false")
@@ -136,12 +144,20 @@ class Loader {
       settle(i, from_flags[i], from_environment[i], from_file[i]);
     }
     settle_items(path);
+    judge_ignored(/*checking=*/go_on);
     return std::nullopt;
   }
 
-  Result<Settings> run_text(const std::string& name, const std::string& text) {
-    Result<FileContent> content = parse_config_text(schema_, name, text);
+  Result<Settings> run_text(const std::string& name, const std::string& text,
+                            InvalidFields invalid) {
+    const bool skip = invalid == InvalidFields::kSkip;
+    Result<FileContent> content =
+        parse_config_text(schema_, name, text, skip ? Documents::kOnlyFirst : Documents::kFirst);
     if (!content.ok()) return content.status();
+    if (skip) std::erase_if(content->mistakes, [](const Mistake& m) { return !m.option.empty(); });
+    if (content->second_document_line > 0) {
+      return invalid_argument(name + ": more than one document; give one at a time");
+    }
     if (!content->mistakes.empty()) return invalid_argument(content->mistakes.front().text);
     if (!content->unknown.empty()) {
       return invalid_argument(content->unknown.front().place + ": unknown key");
@@ -163,7 +179,11 @@ class Loader {
   Result<Listed> run_items(const std::string& path, const std::string& text) {
     Result<FileContent> content = parse_config_text(schema_, path, text, Documents::kAll);
     if (!content.ok()) return content.status();
-    Listed listed;
+    if (content->blank) {
+      return invalid_argument(path + " is empty; to declare nothing, write \"" + schema_.items.key +
+                              ": []\"");
+    }
+    Listed listed{.key = content->list_key};
     for (Mistake& mistake : content->mistakes) listed.mistakes.push_back(std::move(mistake.text));
     for (UnknownKey& key : content->unknown) listed.unknown_keys.push_back(std::move(key.place));
     // The file's list of mistakes has their texts; here they still say whose they are.
@@ -179,22 +199,45 @@ class Loader {
 
   Settings& settings() { return settings_; }
   std::vector<Mistake>& mistakes() { return mistakes_; }
-  // Mistakes in the file that do not prevent a start.
-  std::vector<Mistake>& tolerated() { return tolerated_; }
 
  private:
   const Option& option(size_t i) const { return schema_.options[i]; }
   bool is_config_file(size_t i) const { return option(i).name == schema_.config_file_option; }
   void warn(std::string text) { settings_.warnings_.push_back(std::move(text)); }
-  void warn_misspelled(const std::string& text) {
-    settings_.ignored_.push_back(text);
-    warn(text);
-  }
-  void tolerate(const std::string& mistake, const std::string& outcome) {
-    tolerated_.push_back({"", mistake});
-    warn_misspelled(mistake + ", " + outcome);
-  }
   void wrong(size_t i, std::string text) { mistakes_.push_back({option(i).name, std::move(text)}); }
+
+  // A setting that has no effect where it stands, or as it is spelled.
+  struct Ignored {
+    std::string option;   // that it was probably meant to set, or "" if that would change nothing
+    std::string mistake;  // the text if it is refused
+    std::string warning;  // the text if it is not; "" for none
+    bool fails_check = false;
+  };
+
+  // etcd's rules let it pass, unless a safeguard would be missing. After all values are settled.
+  void judge_ignored(bool checking) {
+    for (Ignored& each : ignored_) {
+      const bool loses_safeguard =
+          is_safeguard(schema_, each.option) && !has_effective_value(each.option);
+      if (!schema_.etcd_file_rules || loses_safeguard || (checking && each.fails_check)) {
+        mistakes_.push_back({"", std::move(each.mistake)});
+      } else if (!each.warning.empty()) {
+        warn(std::move(each.warning));
+      }
+    }
+  }
+
+  // etcd's sample file sets its switches to false, which protects nothing.
+  bool has_effective_value(const std::string& name) const {
+    const Settings::Entry& entry = settings_.find(name);
+    return entry.source != Source::kDefault && entry.value != Value(false) &&
+           !value_text(entry.type, entry.value).empty();
+  }
+
+  void refuse_empty(size_t i, const std::string& place) {
+    if (schema_.etcd_file_rules || !is_safeguard(schema_, option(i).name)) return;
+    wrong(i, place + " is empty; give it a value, or remove it");
+  }
 
   // "NAME=value" in its parts.
   static std::pair<std::string_view, std::string_view> split_variable(std::string_view variable) {
@@ -212,17 +255,24 @@ class Loader {
   }
 
   // Without the variable's value, which may be a password.
-  void warn_unrecognized(std::string_view variable) {
+  void note_unrecognized(std::string_view variable, bool has_value) {
     const std::string& prefix = schema_.env_prefix;
+    const std::string text = "unrecognized environment variable " + std::string(variable);
+    // Images record the version of what they install.
+    if (is_service_link(variable) || variable == prefix + "VERSION") return warn(text);
     std::vector<std::string> names;
     for (const Option& each : schema_.options) {
       const std::string name = environment_name(schema_, each);
       if (!each.hidden && name.starts_with(prefix)) names.push_back(name.substr(prefix.size()));
     }
     const std::string nearest = nearest_name(variable.substr(prefix.size()), names);
-    const std::string text = "unrecognized environment variable " + std::string(variable);
     if (nearest.empty()) return warn(text);
-    warn_misspelled(text + suggestion(prefix + nearest));
+    const std::string advice = text + suggestion(prefix + nearest);
+    // Scripts have their own variables, such as ETCD_HOSTNAME, that are only a part of some name.
+    const bool meant = has_value && is_misspelling(variable.substr(prefix.size()), nearest);
+    ignored_.push_back({.option = meant ? option(find_variable(prefix + nearest)).name : "",
+                        .mistake = advice,
+                        .warning = advice});
   }
 
   void read_environment(const std::vector<std::string_view>& environment, GivenValues* given) {
@@ -231,11 +281,13 @@ class Loader {
       const auto [name, text] = split_variable(variable);
       const size_t i = find_variable(name);
       if (i == SIZE_MAX) {
-        // Never an error: Kubernetes sets <SERVICE>_PORT and the like for a service of that name.
-        if (name.starts_with(schema_.env_prefix)) warn_unrecognized(name);
+        if (name.starts_with(schema_.env_prefix)) note_unrecognized(name, turns_on(text));
         continue;
       }
-      if (text.empty()) continue;  // as unset, as in etcd
+      if (text.empty()) {  // as unset, as in etcd
+        refuse_empty(i, std::string(name));
+        continue;
+      }
       Result<Value> value = parse_value(option(i), text);
       if (!value.ok()) {
         wrong(i, "invalid value " + quote(text) + " for " + std::string(name) + ": " +
@@ -268,20 +320,35 @@ class Loader {
       return;
     }
     for (const std::string& text : content->warnings) warn(text);
-    for (const UnknownKey& unknown : content->unknown) {
-      if (schema_.unknown_keys == Schema::UnknownKeys::kError) {
-        mistakes_.push_back({"", unknown.place + ": unknown key"});
-      } else if (unknown.is_flag) {
-        warn_misspelled(unknown.place +
-                        ": unknown key, ignored; this setting is available only as a flag");
-      } else {
-        tolerate(unknown.place + ": unknown key", "ignored" + suggestion(unknown.nearest));
-      }
-    }
-    for (const auto& [text, outcome] : content->tolerated) tolerate(text, outcome);
+    note_ignored_keys(*content, path);
     std::move(content->mistakes.begin(), content->mistakes.end(), std::back_inserter(mistakes_));
     take(*content, path, "", given);
     items_ = std::move(content->items);
+  }
+
+  void note_ignored_keys(const FileContent& content, const std::string& path) {
+    for (const UnknownKey& key : content.unknown) {
+      const std::string advice =
+          key.is_flag ? "; this setting is available only as a flag" : suggestion(key.nearest);
+      ignored_.push_back({.option = key.has_value ? key.option : "",
+                          .mistake = key.place + ": unknown key" + advice,
+                          .warning = key.place + ": unknown key, ignored" + advice,
+                          .fails_check = !key.is_flag});
+    }
+    for (const UnknownKey& key : content.misplaced) {
+      ignored_.push_back(
+          {.option = key.has_value ? key.option : "",
+           .mistake =
+               key.place + ": options are read only from the first document; move it there"});
+    }
+    if (!schema_.etcd_file_rules) {
+      for (const std::string& place : content.without_value) {
+        mistakes_.push_back({"", place + " is empty; give it a value, or remove it"});
+      }
+    } else if (content.second_document_line > 0) {
+      warn(path + ":" + std::to_string(content.second_document_line) +
+           ": a second document, ignored; only the first one is read");
+    }
   }
 
   void take(FileContent& content, const std::string& path, const std::string& prefix,
@@ -299,7 +366,7 @@ class Loader {
   void ignore(GivenValues& flags) {
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       if (!flags[i].has_value() || is_config_file(i) || option(i).beside_file) continue;
-      warn_ignored(flags[i]->place);
+      note_excluded(i, flags[i]->place, value_text(option(i).type, flags[i]->value));
       flags[i].reset();
     }
   }
@@ -311,12 +378,18 @@ class Loader {
       if (is_config_file(i)) {
         (*given)[i] = Given{std::string(text), std::string(name)};
       } else {
-        warn_ignored(std::string(name));
+        note_excluded(i, std::string(name), text);
       }
     }
   }
-  void warn_ignored(const std::string& place) {
-    warn(place + " is ignored, because a configuration file is given");
+  void note_excluded(size_t i, const std::string& place, std::string_view text) {
+    const std::string key = file_key(option(i));
+    const std::string remedy = key.empty() ? "remove it, or use flags instead of the file"
+                                           : "set " + key + " in the file, or remove it";
+    ignored_.push_back(
+        {.option = turns_on(text) ? option(i).name : "",
+         .mistake = place + " would be ignored, because a configuration file is given; " + remedy,
+         .warning = place + " is ignored, because a configuration file is given"});
   }
 
   void find_conflict(const GivenValues& from_flags,
@@ -332,9 +405,9 @@ class Loader {
     }
   }
 
-  // Takes the value of the strongest source.
+  // Takes the value of the strongest source. An item passes the program's value as `inherited`.
   void settle(size_t i, std::optional<Given>& flag, std::optional<Given>& environment,
-              std::optional<Given>& file) {
+              std::optional<Given>& file, const Value* inherited = nullptr) {
     Settings::Entry entry{.name = option(i).name,
                           .type = option(i).type,
                           .value = default_value(option(i)),
@@ -351,13 +424,22 @@ class Loader {
         warn((*given)->place + " is deprecated: " + option(i).deprecated);
       }
       if (const std::string doubt = doubt_about_value(option(i), (*given)->value); !doubt.empty()) {
-        warn((*given)->place + " " + doubt);
+        if (is_safeguard(schema_, entry.name)) {
+          wrong(i, (*given)->place + " " + doubt);
+        } else {
+          warn((*given)->place + " " + doubt);
+        }
       }
+      // An empty flag overrides the other sources, and an item's empty text overrides the program's.
+      const Value empty = std::string();
+      const bool overrides = source == Source::kFlag || (inherited && *inherited != empty);
+      if ((*given)->value == empty && !overrides) refuse_empty(i, (*given)->place);
       entry.value = std::move((*given)->value);
       entry.source = source;
       entry.line = std::move((*given)->line);
       break;
     }
+    if (entry.source == Source::kDefault && inherited != nullptr) entry.value = *inherited;
     settings_.entries_.push_back(std::move(entry));
   }
 
@@ -370,11 +452,9 @@ class Loader {
       item.take(items_[n], path, item_prefix(schema_, n), &given);
       std::optional<Given> none;
       for (size_t i = 0; i < schema.options.size(); ++i) {
-        item.settle(i, none, none, given[i]);
-        Settings::Entry& entry = item.settings_.entries_.back();
-        if (entry.source == Source::kDefault && item.option(i).in_items) {
-          entry.value = settings_.find(entry.name).value;
-        }
+        const Option& option = item.option(i);
+        item.settle(i, none, none, given[i],
+                    option.in_items ? &settings_.find(option.name).value : nullptr);
       }
       item.items_ = std::move(items_[n].items);
       item.settle_items(path);
@@ -390,7 +470,8 @@ class Loader {
   const Schema& schema_;
   Settings settings_;
   std::vector<FileContent> items_;
-  std::vector<Mistake> mistakes_, tolerated_;
+  std::vector<Ignored> ignored_;
+  std::vector<Mistake> mistakes_;
 };
 
 Loaded load(const Schema& schema, const Input& input) {
@@ -413,10 +494,7 @@ bool has_flag(const Schema& schema, const Input& input, std::string_view name) {
 std::variant<Checked, Exit> check(const Schema& schema, const Input& input) {
   Loader loader(schema);
   if (std::optional<Exit> exit = loader.run(input, /*go_on=*/true)) return *std::move(exit);
-  Checked checked{std::move(loader.settings()), std::move(loader.mistakes())};
-  std::move(loader.tolerated().begin(), loader.tolerated().end(),
-            std::back_inserter(checked.mistakes));
-  return checked;
+  return Checked{std::move(loader.settings()), std::move(loader.mistakes())};
 }
 
 void print(const Exit& exit) {
@@ -426,8 +504,9 @@ void print(const Exit& exit) {
   std::fputs(exit.text.c_str(), exit.to_stderr ? stderr : stdout);
 }
 
-Result<Settings> load_text(const Schema& schema, const std::string& name, const std::string& text) {
-  return Loader(schema).run_text(name, text);
+Result<Settings> load_text(const Schema& schema, const std::string& name, const std::string& text,
+                           InvalidFields invalid) {
+  return Loader(schema).run_text(name, text, invalid);
 }
 
 Result<Listed> load_items(const Schema& schema, const std::string& path, const std::string& text) {

@@ -139,12 +139,16 @@ struct Schema {
   // kLowest: flags beat environment beats file. kExclusive (etcd): with a file, all other flags and
   // variables are ignored, with a warning; the values of the variables are not even read.
   enum class FileMode : uint8_t { kLowest, kExclusive } file_mode = FileMode::kLowest;
-  // Normally, '_' in a key means '-', and a duration without a unit is ignored with a warning if
-  // that many nanoseconds are less than a millisecond. By etcd's rules, such a key is unknown, and
-  // such a duration applies; both get a warning.
+  // Normally, whatever would be ignored is a mistake: an unknown key, a key without a value, an
+  // option in a second document, a duration without a unit that is less than a millisecond, or a
+  // misspelled variable. '_' in a key means '-'.
+  // By etcd's rules, a key with '_' is unknown, a key without a value has its default, and the rest
+  // gets a warning.
   bool etcd_file_rules = false;
-  // Keys of the file that no option has: a warning each, or an error.
-  enum class UnknownKeys : uint8_t { kWarn, kError } unknown_keys = UnknownKeys::kWarn;
+  // The options whose silent loss would expose or lose data. It is a mistake if one is misspelled
+  // or ignored, even by etcd's rules, or has a doubtful value such as "${NAME}". Except by etcd's
+  // rules, so is an empty text or variable, which is what a template leaves of a missing value.
+  std::vector<std::string> safeguards = {};
   // Keys of the file that another schema reads: neither looked at nor unknown.
   std::vector<std::string> keys_of_others = {};
 };
@@ -201,8 +205,6 @@ class Settings {
 
   // For the log: deprecated options, unknown variables and keys, ignored flags.
   const std::vector<std::string>& warnings() const { return warnings_; }
-  // The warnings about settings that do not apply because they are misspelled or lack a unit.
-  const std::vector<std::string>& ignored() const { return ignored_; }
 
  private:
   friend class Loader;
@@ -219,7 +221,6 @@ class Settings {
   std::vector<Entry> entries_;  // as Schema::options
   std::vector<Settings> items_;
   std::vector<std::string> warnings_;
-  std::vector<std::string> ignored_;
 };
 
 using Loaded = std::variant<Settings, Exit>;
@@ -244,8 +245,7 @@ std::optional<Exit> take_command(const Schema& schema, std::vector<std::string_v
 bool has_flag(const Schema& schema, const Input& input, std::string_view name);
 
 // What --check-config begins with: load() that a mistake does not end. An option whose value is
-// wrong has its default. What the file has among Settings::ignored() is a mistake, too. Exit: the
-// help.
+// wrong has its default. An unknown key is a mistake even by etcd's rules. Exit: the help.
 struct Checked {
   Settings settings;
   std::vector<Mistake> mistakes;
@@ -254,16 +254,23 @@ std::variant<Checked, Exit> check(const Schema& schema, const Input& input);
 
 // The settings of a text alone, YAML or JSON with the options' keys, as a value of an option may
 // hold. `name` is what messages call the text. InvalidArgument for what does not read and for keys
-// that the schema does not have.
-Result<Settings> load_text(const Schema& schema, const std::string& name, const std::string& text);
+// that the schema does not have. With kSkip, a field whose value is invalid has its default, and
+// further documents are not read.
+enum class InvalidFields : uint8_t { kRefuse, kSkip };
+Result<Settings> load_text(const Schema& schema, const std::string& name, const std::string& text,
+                           InvalidFields invalid = InvalidFields::kRefuse);
+
+// How a file has the key of Schema::items. Even an empty list is a kList.
+enum class ListKey : uint8_t { kAbsent, kWithoutValue, kList };
 
 // Items that stand each for itself: one with a mistake is left out, and the others hold.
 struct Listed {
   std::vector<Settings> items;
   std::vector<std::string> mistakes;      // in the order of the file, each with its place
   std::vector<std::string> unknown_keys;  // beside the items: "<file>:<line>: <key>"
+  ListKey key = ListKey::kAbsent;
 };
-// Schema::items of a file's text. InvalidArgument where that as a whole cannot be read.
+// Schema::items of a file's text. InvalidArgument if the text is blank or cannot be read at all.
 Result<Listed> load_items(const Schema& schema, const std::string& path, const std::string& text);
 
 // A mistake found after load(), told as load() tells its own: "<message>", and a hint to --help.

@@ -14,8 +14,8 @@
 
 #include "common/base/ascii.h"
 #include "common/base/plain_text.h"
-#include "common/base/saved_text.h"
 #include "common/base/spelling.h"
+#include "common/base/trim.h"
 #include "common/config/option_value.h"
 #include "common/config/values.h"
 #include "common/config/yaml_documents.h"
@@ -25,13 +25,16 @@ namespace gatehouse::config {
 namespace {
 
 constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
+constexpr char kExpectedMapping[] = "expected a mapping of keys to values";
 
 // A suffix for an error message if some line's indentation contains `blank`, which looks correct in
-// an editor; otherwise "".
-std::string indentation_hint(const std::string& text, std::string_view blank, const char* name) {
+// an editor; otherwise "". A line other than 0 restricts the search to that line.
+std::string indentation_hint(const std::string& text, std::string_view blank, const char* name,
+                             int only_line = 0) {
   std::istringstream lines(text);
   int number = 1;
   for (std::string line; std::getline(lines, line); ++number) {
+    if (only_line != 0 && number != only_line) continue;
     const size_t found = line.find(blank);
     if (found != std::string::npos && found <= line.find_first_not_of(" \t-")) {
       return " (line " + std::to_string(number) + " is indented with " + name +
@@ -56,10 +59,11 @@ std::string paste_hint(const std::string& text) {
   return "";
 }
 
-std::string second_document_warning(const Schema& schema) {
-  if (schema.keys_of_others.empty())
-    return "a second document, ignored; only the first one is read";
-  return "a second document, ignored except for " + join_list(schema.keys_of_others);
+std::string last_part(const std::string& key) { return key.substr(key.rfind('.') + 1); }
+
+bool has_value(const YAML::Node& node) {
+  if (node.IsScalar()) return !node.Scalar().empty() && node.Scalar() != "false";
+  return node.size() > 0;
 }
 
 // etcd's files hold durations as integers, in nanoseconds.
@@ -105,7 +109,11 @@ class Reader {
       for (const YAML::Node& root : load_documents(text)) read_document(root);
     } else {
       read_document(YAML::Load(text));
+      if (documents == Documents::kFirst)
+        content_.second_document_line = second_document_line(text);
+      if (content_.second_document_line > 0) find_misplaced(text);
     }
+    content_.blank = trim(text).empty();
     return std::move(content_);
   }
 
@@ -116,7 +124,27 @@ class Reader {
     } else if (root.IsMap()) {
       read_map(root, "");
     } else {
-      wrong(root, "", "expected a mapping of keys to values");
+      wrong(root, "", kExpectedMapping);
+    }
+  }
+
+  void find_misplaced(const std::string& text) {
+    try {
+      const std::vector<YAML::Node> documents = load_documents(text);
+      for (size_t i = 1; i < documents.size(); ++i) {
+        const YAML::Node& root = documents[i];
+        if (root.IsNull()) continue;
+        if (!root.IsMap()) throw YAML::ParserException(root.Mark(), kExpectedMapping);
+        for (const auto& [name, node] : merged_entries(root)) {
+          const std::string key = ascii::lower(name.Scalar());
+          if (std::ranges::count(schema_.keys_of_others, key) > 0) continue;
+          if (defines_anchor(name, node)) continue;
+          content_.misplaced.push_back(unknown_key(name, node, key));
+        }
+      }
+    } catch (const YAML::Exception&) {
+      // etcd does not parse further documents.
+      if (!schema_.etcd_file_rules) throw;
     }
   }
 
@@ -144,22 +172,41 @@ class Reader {
     return known_keys_;
   }
 
-  UnknownKey unknown_key(const YAML::Node& name, const std::string& key) {
-    UnknownKey unknown{.place = place(name, key)};
+  UnknownKey unknown_key(const YAML::Node& name, const YAML::Node& node, const std::string& key) {
+    UnknownKey unknown{.place = place(name, key), .has_value = has_value(node)};
     if (name.Scalar().starts_with(kNoBreakSpace)) {
       unknown.place += " (indented with no-break spaces)";
     }
     // Finding the nearest key takes time, which a file of something else is not worth.
     constexpr size_t kMaxSuggestions = 100;
-    if (content_.unknown.size() >= kMaxSuggestions) return unknown;
-    const auto flag = std::ranges::find(schema_.options, key, &Option::name);
-    if (flag == schema_.options.end()) {
+    if (content_.unknown.size() + content_.misplaced.size() >= kMaxSuggestions) return unknown;
+    const auto& options = schema_.options;
+    auto meant = std::ranges::find(options, key, &Option::name);
+    if (meant == options.end()) meant = safeguard_without_key(key);
+    if (meant == options.end()) {
       unknown.nearest = nearest_name(key, known());
-    } else {
-      unknown.nearest = file_key(*flag);  // in a section
-      unknown.is_flag = unknown.nearest.empty();
+      if (unknown.nearest.empty()) return unknown;
+      meant = std::ranges::find(options, unknown.nearest, file_key);
+    }
+    if (meant == options.end()) return unknown;
+    unknown.nearest = file_key(*meant);  // perhaps in a section
+    unknown.is_flag = unknown.nearest.empty();
+    // The end of a longer name, such as "hostname", is worth only a suggestion.
+    if (unknown.is_flag || meant->name.starts_with(key) ||
+        is_misspelling(last_part(key), last_part(unknown.nearest))) {
+      unknown.option = meant->name;
     }
     return unknown;
+  }
+
+  // Such as --client-crl-file for "client-transport-security.crl-file", which files do not have.
+  std::vector<Option>::const_iterator safeguard_without_key(const std::string& key) const {
+    std::string words = last_part(key);
+    std::ranges::replace(words, '_', '-');
+    return std::ranges::find_if(schema_.options, [&](const Option& option) {
+      return option.key == kNoKey && is_safeguard(schema_, option.name) &&
+             words.find('-') != std::string::npos && option.name.ends_with(words);
+    });
   }
 
   void read_map(const YAML::Node& map, const std::string& prefix) {
@@ -181,24 +228,12 @@ class Reader {
                              !written.contains(hyphenated) &&
                              std::ranges::count(known(), hyphenated) > 0;
       if (respelled) key = hyphenated;
-      const size_t earlier_mistakes = content_.mistakes.size();
       if (seen.insert(key).second) {
         read_entry(pair.first, pair.second, key);
       } else {
         wrong(pair.first, key, "given twice");
       }
-      if (respelled && schema_.unknown_keys == Schema::UnknownKeys::kWarn && prefix_.empty()) {
-        tolerate_mistakes_after(earlier_mistakes);
-      }
     }
-  }
-
-  // Earlier releases ignored a key with underscores, so its value must not prevent a start.
-  void tolerate_mistakes_after(size_t count) {
-    for (size_t i = count; i < content_.mistakes.size(); ++i) {
-      content_.tolerated.push_back({std::move(content_.mistakes[i].text)});
-    }
-    content_.mistakes.resize(count);
   }
 
   void read_entry(const YAML::Node& name, const YAML::Node& node, const std::string& key) {
@@ -215,17 +250,21 @@ class Reader {
     // "check: tcp", or "check: {http: /healthz}".
     if (own && !(is_section && node.IsMap())) return read_option(*own, name, node, key);
     if (!is_section) {
-      if (!defines_anchor(name, node)) content_.unknown.push_back(unknown_key(name, key));
+      if (!defines_anchor(name, node)) content_.unknown.push_back(unknown_key(name, node, key));
     } else if (node.IsMap()) {
       read_map(node, key + ".");
     } else if (!node.IsNull()) {
-      wrong(name, key, "expected a mapping of keys to values");
+      wrong(name, key, kExpectedMapping);
     }
   }
 
   void read_items(const YAML::Node& name, const YAML::Node& node) {
-    if (node.IsNull()) return;
+    if (node.IsNull()) {
+      content_.list_key = std::max(content_.list_key, ListKey::kWithoutValue);
+      return content_.without_value.push_back(place(name, schema_.items.key));
+    }
     if (!node.IsSequence()) return wrong(name, schema_.items.key, "expected a list of mappings");
+    content_.list_key = ListKey::kList;
     const Schema schema = item_schema(schema_);
     for (const YAML::Node& item : node) {
       Reader reader(schema, name_, prefix_ + item_prefix(schema_, content_.items.size()));
@@ -242,15 +281,16 @@ class Reader {
       for (const UnknownKey& unknown : content.unknown) {
         content_.mistakes.push_back({"", unknown.place + ": unknown key"});
       }
-      content_.tolerated.insert(content_.tolerated.end(), content.tolerated.begin(),
-                                content.tolerated.end());
+      content_.without_value.insert(content_.without_value.end(), content.without_value.begin(),
+                                    content.without_value.end());
       content_.items.push_back(std::move(content));
     }
   }
 
-  // "key:" alone leaves the default, as in etcd. A schema that needs to know declares a boolean
-  // option whose name is the key with its colon.
+  // "key:" alone gives no value. A schema in which it has a meaning declares a boolean option whose
+  // name is the key with its colon.
   void note_empty(const YAML::Node& name, const std::string& key) {
+    content_.without_value.push_back(place(name, key));
     const std::string marker = key.ends_with(':') ? key : key + ':';
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       if (schema_.options[i].name != marker) continue;
@@ -267,16 +307,12 @@ class Reader {
     if (!value.ok()) return wrong(name, key, value.status().message(), option.name);
     if (lacks_unit(option, node, *value)) {
       const std::string& number = node.Scalar();
-      const std::string text =
-          place(name, key) + ": " + number + " needs a unit (such as " + number + "s)";
-      if (schema_.etcd_file_rules) {
-        content_.warnings.push_back(text + "; as in etcd, it now means nanoseconds");
-      } else if (option.default_text == "0") {
-        // That default would turn a limit such as max-stale off.
-        content_.tolerated.push_back({text, "taken as nanoseconds"});
-      } else {
-        return content_.tolerated.push_back({text});
+      const std::string text = number + " needs a unit (such as " + number + "s)";
+      if (!schema_.etcd_file_rules || is_safeguard(schema_, option.name)) {
+        return wrong(name, key, text, option.name);
       }
+      content_.warnings.push_back(place(name, key) + ": " + text +
+                                  "; as in etcd, it now means nanoseconds");
     }
     content_.values[index] = FileValue{*std::move(value), name.Mark().line + 1};
   }
@@ -351,8 +387,13 @@ Result<std::string> read_all(const std::string& path) {
 
 }  // namespace
 
+bool is_safeguard(const Schema& schema, std::string_view option) {
+  return std::ranges::find(schema.safeguards, option) != schema.safeguards.end();
+}
+
 Schema item_schema(const Schema& schema) {
   Schema item;
+  item.safeguards = schema.safeguards;
   item.options = schema.items.options;
   if (!schema.items.nested.empty()) item.items = schema.items.nested.front();
   for (const Option& option : schema.options) {
@@ -378,17 +419,12 @@ Result<FileContent> parse_config_text(const Schema& schema, const std::string& n
       content->warnings.push_back(name + ":" + std::to_string(plain->latin1_line) +
                                   ": not UTF-8, read as Latin-1");
     }
-    if (documents == Documents::kAll) return content;
-    if (const int line = content.ok() ? second_document_line(plain->text) : 0; line > 0) {
-      content->warnings.push_back(name + ":" + std::to_string(line) + ": " +
-                                  second_document_warning(schema));
-    }
     return content;
   } catch (const YAML::Exception& exception) {
     const std::string line =
         exception.mark.is_null() ? "" : ":" + std::to_string(exception.mark.line + 1);
-    // Tabs are expanded, which works unless they are meant to line up with spaces or with "- ".
-    if (hint.empty()) hint = indentation_hint(utf8_of_saved_text(text), "\t", "tabs");
+    // Other lines may have tabs that are part of a value.
+    if (hint.empty()) hint = indentation_hint(plain->text, "\t", "tabs", exception.mark.line + 1);
     // yaml-cpp 0.8 appends the anchor's name, which may be an unquoted password after a '*'.
     constexpr char kNoAnchor[] = "the referenced anchor is not defined";
     const std::string why = exception.msg.starts_with(kNoAnchor) ? kNoAnchor : exception.msg;
@@ -399,7 +435,13 @@ Result<FileContent> parse_config_text(const Schema& schema, const std::string& n
 Result<FileContent> read_config_file(const Schema& schema, const std::string& path) {
   const Result<std::string> text = read_all(path);
   if (!text.ok()) return text.status();
-  return parse_config_text(schema, path, *text);
+  Result<FileContent> content = parse_config_text(schema, path, *text);
+  // A command that fails leaves its redirected output empty.
+  if (content.ok() && content->blank) {
+    return invalid_argument("configuration file " + path +
+                            " is empty; restore its settings, or write {} to use the defaults");
+  }
+  return content;
 }
 
 }  // namespace gatehouse::config

@@ -16,11 +16,13 @@ struct FileValue {
   int line = 0;  // from 1
 };
 
-// A key that no option has: "<file>:<line>: <key>".
+// A key that sets no option, because it is unknown or stands in a further document.
 struct UnknownKey {
-  std::string place;
+  std::string place;     // "<file>:<line>: <key>"
   bool is_flag = false;  // there is a flag of this name, which files do not have
   std::string nearest;   // the key that was probably meant, or ""
+  std::string option;    // the name of the option that was probably meant, or ""
+  bool has_value = true;  // other than nothing, "" or false
 };
 
 struct FileContent {
@@ -30,13 +32,17 @@ struct FileContent {
   // Values that cannot be taken, and what else is wrong: all of it, in the order of the file.
   std::vector<Mistake> mistakes;
   std::vector<std::string> warnings;
-  // Mistakes that do not prevent a start.
-  struct Tolerated {
-    std::string text;  // "<file>:<line>: <key>: <why>"
-    std::string outcome = "ignored";
-  };
-  std::vector<Tolerated> tolerated;
+  // Keys without a value, those of items included: "<file>:<line>: <key>".
+  std::vector<std::string> without_value;
+  // With Documents::kFirst: the line on which a second document begins, or 0, and the keys of the
+  // further documents that are not Schema::keys_of_others.
+  int second_document_line = 0;
+  std::vector<UnknownKey> misplaced;
+  ListKey list_key = ListKey::kAbsent;
+  bool blank = false;  // the text is only white space
 };
+
+bool is_safeguard(const Schema& schema, std::string_view option);
 
 // What an item of `schema.items` is read by: its own options, then those of the program that it may
 // give, too.
@@ -45,12 +51,13 @@ Schema item_schema(const Schema& schema);
 // What messages call an item's keys: "routes[1]." and the key.
 std::string item_prefix(const Schema& schema, size_t item);
 
-// Fails for what cannot be read at all. Errors and mistakes name file, line and key where there are
-// such.
+// Fails for a file that is blank or cannot be read at all. Errors and mistakes name file, line and
+// key where there are such.
 Result<FileContent> read_config_file(const Schema& schema, const std::string& path);
 
 // Options come from the first YAML document only, as in etcd. Lists of items can span documents.
-enum class Documents : uint8_t { kFirst, kAll };
+// kFirst reports what the further documents hold, and kOnlyFirst does not parse them.
+enum class Documents : uint8_t { kFirst, kOnlyFirst, kAll };
 
 // The same for a text; `name` is what errors call it.
 Result<FileContent> parse_config_text(const Schema& schema, const std::string& name,

@@ -157,8 +157,9 @@ class Parser {
     const std::optional<Word> flag =
         next.starts_with("--") ? split_word(next.substr(2)) : std::nullopt;
     if (flag.has_value() && find(flag->name) != SIZE_MAX) {
-      flags_.warnings.push_back("--" + option.name + " has no value, so it takes the flag --" +
-                                std::string(flag->name) + " as its value");
+      fail("--" + option.name + " has no value, so it would take the flag --" +
+               std::string(flag->name) + " as its value; give it one, or remove it",
+           option.name);
     }
     return next;
   }

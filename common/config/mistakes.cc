@@ -1,6 +1,5 @@
 #include "common/config/mistakes.h"
 
-#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -67,13 +66,7 @@ Exit check_result(std::string_view what, const std::vector<Mistake>& mistakes,
     if (reported.insert(mistake.text).second) exit.text += mistake.text + "\n";
   }
   if (mistakes.empty()) exit.text = std::string(what) + " is right\n";
-  for (const std::string& warning : warnings) {
-    // An unknown key is a warning at a start and a mistake here. It is repeated only with advice.
-    const bool is_mistake = std::any_of(
-        reported.begin(), reported.end(),
-        [&](std::string_view text) { return warning == std::string(text) + ", ignored"; });
-    if (!is_mistake) exit.warnings.push_back(warning);
-  }
+  exit.warnings = warnings;
   return exit;
 }
 

@@ -123,8 +123,7 @@ function* mirrorFaults(metrics, warnings) {
   if (lines.size) yield banner("warn", "Mirrors are not serving", [...lines].sort().join("\n"));
 }
 
-export function* proxyFaults(metrics, readiness = [], ignoredSettings = []) {
-  if (ignoredSettings.length) yield banner("warn", "This proxy ignores settings", ignoredSettings.join("\n"));
+export function* proxyFaults(metrics, readiness = []) {
   if (!metrics) return;
   yield* upstreamFaults(metrics, readiness);
   const {wanted, missing} = registrationsOf(metrics);

@@ -22,11 +22,10 @@ const GAUGE_ERRORS = [["gatehouse_database_damaged", "Its database is damaged. R
 //   metrics: a MetricHistory. It needs no credentials, and signing in needs a quorum, so it stands in for the others.
 //   proxy: a MetricHistory of the proxy that serves the page
 //   readiness: the warnings of that proxy's readiness check
-//   settings: the warnings about its configuration
 //   lost: the list of lost service instances
 //   services: the list of all service instances
-const sources = {status: {}, members: {}, metrics: {}, lost: {}, services: {}, ...(isProxy && {proxy: {}, readiness: {}, settings: {}})};
-const POLLED_RARELY = ["readiness", "settings", "lost", "services"];  // their last result counts until a request fails
+const sources = {status: {}, members: {}, metrics: {}, lost: {}, services: {}, ...(isProxy && {proxy: {}, readiness: {}})};
+const POLLED_RARELY = ["readiness", "lost", "services"];  // their last result counts until a request fails
 let leaderSeenAt = 0;
 
 // Records the result of `request` as the source `name`, and passes it or its error on.
@@ -137,7 +136,7 @@ export function showHealth() {
   session.leaderless = own?.hasLeader === false;
   const banners = [...quorumBanners(own, all, metrics), ...connectionBanners(), ...memberBanners(own, all), ...backupBanners(metrics),
                    ...autopilotBanners(waiting, metrics), ...memberFaults(metrics),
-                   ...proxyFaults(proxy, currentValue("readiness"), currentValue("settings")),
+                   ...proxyFaults(proxy, currentValue("readiness")),
                    ...serviceFaults(services), ...lostHostFaults(lost, proxy)]
     .sort((a, b) => (a.level === "warn") - (b.level === "warn"));
   const list = $("banners");

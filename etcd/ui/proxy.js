@@ -9,7 +9,7 @@ import {refreshing} from "./session.js";
 import {METRICS_MS, callRates, showRelease} from "./traffic.js";
 import {isProxy, poll} from "./views.js";
 
-const READINESS_MS = 4000, SETTINGS_MS = 10000;
+const READINESS_MS = 4000;
 const proxy = new MetricHistory();
 
 // Details are served only to the proxy's own host. Returns null elsewhere.
@@ -19,7 +19,6 @@ async function debugPage(name) {
 }
 
 const debugItems = async (name) => (await debugPage(name))?.items ?? null;
-const askIgnoredSettings = async () => (await debugPage("declarations"))?.warnings ?? [];
 
 async function askProxy() {
   proxy.add(performance.now(), await metricsOf("/proxy/metrics"));
@@ -167,5 +166,4 @@ export function startProxy() {
   $("savings").hidden = false;
   poll(null, METRICS_MS, () => observe("proxy", askProxyGauges).catch(() => null));  // a banner shows the failure
   poll(null, READINESS_MS, () => observe("readiness", readinessWarnings).catch(() => null));
-  poll(null, SETTINGS_MS, () => observe("settings", askIgnoredSettings));
 }

@@ -355,11 +355,24 @@ config::Schema option_schema() {
   schema.file_mode = config::Schema::FileMode::kExclusive;
   // A key that etcd ignores, such as data_dir, must not take effect when a member replaces it.
   schema.etcd_file_rules = true;
+  schema.safeguards = {"client-cert-auth",
+                       "trusted-ca-file",
+                       "client-crl-file",
+                       "client-cert-allowed-hostname",
+                       "peer-client-cert-auth",
+                       "peer-trusted-ca-file",
+                       "peer-crl-file",
+                       "peer-cert-allowed-cn",
+                       "peer-cert-allowed-hostname",
+                       "audit-log"};
   schema.options = member_options();
   // The legacy table copies from those before it.
   for (const auto& part : {discovery_options, service_options}) {
     OptionList more = part();
     std::move(more.begin(), more.end(), std::back_inserter(schema.options));
+  }
+  for (const config::Option& option : schema.options) {
+    if (option.name.starts_with("backup-")) schema.safeguards.push_back(option.name);
   }
   for (OptionList& more :
        std::vector<OptionList>{legacy_options(schema.options), ignored_options()}) {

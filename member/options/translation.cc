@@ -193,6 +193,31 @@ void advertise_default_route(Options* options) {
   options->advertises_default_route = true;
 }
 
+// Other members would connect to an address at which nobody listens. A member that is alone has no
+// need of it yet, and one that is told to listen on loopback may be behind a tunnel.
+void check_peer_listener(const OptionValues& values, Options* options, config::Mistakes* mistakes) {
+  const auto is_remote = [](const Url& url) {
+    return !url.is_unix() && !url.is_loopback() && !net::is_wildcard(url.address());
+  };
+  const auto remote = std::ranges::find_if(options->initial_advertise_peer_urls, is_remote);
+  if (remote == options->initial_advertise_peer_urls.end() ||
+      !std::ranges::all_of(options->listen_peer_urls, &Url::is_loopback)) {
+    return;
+  }
+  Url listener = *remote;
+  if (!is_ip(listener.host)) listener.host = "0.0.0.0";
+  std::string text =
+      "this member advertises " + remote->to_string() +
+      ", but listens for peers only on loopback; set --listen-peer-urls=" + listener.to_string();
+  const bool has_peers = options->initial_members.size() > 1 || !options->join.empty() ||
+                         !options->discovery_srv.empty() || !options->discovery.endpoints.empty();
+  if (has_peers && !values.is_set("listen-peer-urls")) {
+    mistakes->add("listen-peer-urls", std::move(text));
+  } else {
+    options->warnings.push_back(std::move(text));
+  }
+}
+
 template <typename T>
 T number_or(T value, T standard) {
   return value == 0 ? standard : value;
@@ -300,6 +325,7 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
   } else {
     mistakes->add("initial-cluster", members.status());
   }
+  check_peer_listener(values, options, mistakes);
   options->max_learners = values.int64("max-learners");
   if (options->max_learners < 0) {
     mistakes->add(values.given("max-learners"), "membership: too many learner members in cluster");

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <initializer_list>
 #include <set>
 #include <string_view>
 
@@ -129,18 +130,37 @@ Options::Tls translate_side(const OptionValues& values, const Side& side, bool u
   return tls;
 }
 
-// Etcd takes them without --client-cert-auth, too, and then refuses nobody.
-void drop_what_nobody_is_asked(tls::ServerOptions& server, const Side& side, Options* options) {
-  if (server.client_auth != tls::ClientAuth::kNone) return;
-  if (!server.crl_file.empty() || !server.allowed_cn.empty() || !server.allowed_hostname.empty()) {
-    options->warnings.push_back("without --" + std::string(side.client_auth) + " or --" +
-                                side.prefix +
-                                "trusted-ca-file no client certificate is requested: --" +
-                                side.crl_file + " and the allowed names have no effect");
+// etcd accepts these although it asks for no certificate, and then refuses nobody.
+void refuse_unused_restrictions(const OptionValues& values, const Side& side,
+                                std::initializer_list<const char*> allowed_names, bool asks,
+                                config::Mistakes* mistakes) {
+  if (asks) return;
+  const auto refuse = [&](const char* option) {
+    mistakes->add(option, "--" + std::string(option) + " needs --" + side.prefix +
+                              "trusted-ca-file and an https:// URL: without them, nobody is asked "
+                              "for a certificate");
+  };
+  if (!values.string(side.crl_file).empty()) refuse(side.crl_file);
+  for (const char* option : allowed_names) {
+    if (!values.list(option).empty()) refuse(option);
   }
-  server.crl_file.clear();
-  server.allowed_cn.clear();
-  server.allowed_hostname.clear();
+}
+
+bool asks_for_certificates(const Options::Tls& tls) {
+  return tls.server.has_value() && tls.server->client_auth != tls::ClientAuth::kNone;
+}
+
+// Whether some of the URLs are http://, and none has TLS. A Unix socket has its permissions.
+bool is_only_clear(const std::vector<Url>& urls) {
+  return std::ranges::none_of(urls, &Url::tls) && !std::ranges::all_of(urls, &Url::is_unix);
+}
+
+void refuse_without_tls(const std::string& option, const std::string& urls_option,
+                        config::Mistakes* mistakes) {
+  mistakes->add(option, "--" + option + " needs an https:// URL in --" + urls_option +
+                            ": over http://, everyone is served without a certificate; use "
+                            "https://, or remove --" +
+                            option);
 }
 
 const Url* first_with_tls(const std::vector<Url>& urls) {
@@ -167,7 +187,17 @@ void translate_tls_of_clients(const OptionValues& values, Options* options,
   }
   if (tls.server.has_value()) {
     tls.server->allowed_hostname = values.list("client-cert-allowed-hostname");
-    drop_what_nobody_is_asked(*tls.server, kClientSide, options);
+  }
+  std::vector<Url> client_urls = options->listen_client_urls;
+  client_urls.insert(client_urls.end(), options->listen_client_http_urls.begin(),
+                     options->listen_client_http_urls.end());
+  if (is_only_clear(client_urls)) {
+    if (values.boolean("client-cert-auth")) {
+      refuse_without_tls("client-cert-auth", "listen-client-urls", mistakes);
+    } else if (secured == nullptr && !values.string("trusted-ca-file").empty()) {
+      // Otherwise it protects the metrics.
+      refuse_without_tls("trusted-ca-file", "listen-client-urls", mistakes);
+    }
   }
   for (const Url& url : options->listen_client_urls) {
     if (url.tls()) continue;
@@ -184,12 +214,10 @@ void translate_tls_of_clients(const OptionValues& values, Options* options,
           url.to_string());
     }
   }
-  if (!tls.server.has_value() && !values.string("trusted-ca-file").empty()) {
-    options->warnings.emplace_back(
-        "--trusted-ca-file has no effect without --cert-file and an https:// client URL");
-  }
   // Without a listener that uses them the files are not even looked at.
   if (secured == nullptr) tls.server.reset();
+  refuse_unused_restrictions(values, kClientSide, {"client-cert-allowed-hostname"},
+                             asks_for_certificates(tls), mistakes);
   options->client_tls = std::move(tls);
 }
 
@@ -217,7 +245,6 @@ void translate_tls_of_peers(const OptionValues& values, Options* options,
           "peer-cert-allowed-cn",
           "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive");
     }
-    drop_what_nobody_is_asked(*tls.server, kPeerSide, options);
   }
   if (!tls.client_cert_file.empty()) {
     dialing.cert_file = tls.client_cert_file;
@@ -229,12 +256,18 @@ void translate_tls_of_peers(const OptionValues& values, Options* options,
         "scheme is HTTP while key and cert files are present; ignoring key and cert files for " +
         url.to_string());
   }
-  if (!tls.server.has_value() &&
-      (!dialing.ca_file.empty() || values.boolean("peer-client-cert-auth"))) {
+  if (values.boolean("peer-client-cert-auth") && is_only_clear(options->listen_peer_urls)) {
+    refuse_without_tls("peer-client-cert-auth", "listen-peer-urls", mistakes);
+  }
+  // The bundle still verifies other members, while a cluster changes to TLS one member at a time.
+  if (!tls.server.has_value() && !dialing.ca_file.empty()) {
     options->warnings.emplace_back(
         "peers are not asked for certificates without --peer-cert-file and an https:// peer URL");
   }
   if (secured == nullptr) tls.server.reset();
+  refuse_unused_restrictions(values, kPeerSide,
+                             {"peer-cert-allowed-cn", "peer-cert-allowed-hostname"},
+                             asks_for_certificates(tls), mistakes);
   options->peer_tls = std::move(tls);
 }
 

@@ -1,8 +1,6 @@
-#include <algorithm>
 #include <optional>
 #include <utility>
 
-#include "common/base/ascii.h"
 #include "proxy/options/files.h"
 #include "proxy/options/options.h"
 #include "proxy/options/table.h"
@@ -15,32 +13,12 @@ namespace {
 using config::Exit;
 using config::Settings;
 
-// Like etcd's, the command `grpc-proxy start` reads no variables.
-void warn_of_unread_variables(CommandLine command_line, const config::Input& input,
-                              Options& options) {
-  if (command_line != CommandLine::kSubCommand) return;
-  const config::Schema plain = option_schema(CommandLine::kPlain);
-  for (const config::Option& option : plain.options) {
-    if (option.environment == config::kNoEnvironment) continue;
-    std::string name = plain.env_prefix + ascii::upper(option.name);
-    std::ranges::replace(name, '-', '_');
-    const auto sets_it = [&](std::string_view variable) {
-      return variable.starts_with(name + '=');
-    };
-    if (std::ranges::none_of(input.environment, sets_it)) continue;
-    options.warnings.push_back(name + " is ignored with \"grpc-proxy start\"; use --" +
-                               option.name);
-  }
-}
-
-Exit check_config(CommandLine command_line, const config::Schema& schema,
-                  const config::Input& input) {
+Exit check_config(const config::Schema& schema, const config::Input& input) {
   auto outcome = config::check(schema, input);
   if (auto* exit = std::get_if<Exit>(&outcome)) return std::move(*exit);
   auto& checked = std::get<config::Checked>(outcome);
   config::Mistakes mistakes(checked.settings, std::move(checked.mistakes));
   Options options = translate(checked.settings, &mistakes);
-  warn_of_unread_variables(command_line, input, options);
   check_files(options, &mistakes);
   return config::check_result("the configuration", mistakes.all(), options.warnings);
 }
@@ -58,14 +36,12 @@ ParsedOptions parse(CommandLine command_line, const config::Input& input) {
       return Exit{.code = 0, .to_stderr = false, .text = version_text()};
     }
   }
-  if (config::has_flag(schema, input, "check-config"))
-    return check_config(command_line, schema, input);
+  if (config::has_flag(schema, input, "check-config")) return check_config(schema, input);
   config::Loaded loaded = config::load(schema, input);
   if (auto* exit = std::get_if<Exit>(&loaded)) return std::move(*exit);
   const auto& settings = std::get<Settings>(loaded);
   config::Mistakes mistakes(settings);
   Options options = translate(settings, &mistakes);
-  warn_of_unread_variables(command_line, input, options);
   if (mistakes.all().empty()) return options;
   Exit exit = config::usage_error(schema, mistakes.all().front().text);
   exit.warnings = settings.warnings();

@@ -1,11 +1,10 @@
 // Options: what the proxy is told by flags, environment and file, read and checked.
 //
 // Two command lines mean the same:
-//   gatehouse-proxy --endpoints a:2379                     Go's flag rules; environment variables
-//                                                          GATEHOUSE_PROXY_<FLAG>; exit code 2
-//   gatehouse-proxy grpc-proxy start --endpoints=a:2379    as etcd's: cobra's rules, no environment
-// Both take --config-file. A flag beats the environment, which beats the file. (The options of
-// `gatehouse-proxy gateway start` are in gateway/options.h.)
+//   gatehouse-proxy --endpoints a:2379                     Go's flag rules; exit code 2
+//   gatehouse-proxy grpc-proxy start --endpoints=a:2379    as etcd's: cobra's rules
+// Both take the variables GATEHOUSE_PROXY_<FLAG> and --config-file. A flag beats the environment,
+// which beats the file. (The options of `gatehouse-proxy gateway start` are in gateway/options.h.)
 #pragma once
 
 #include <chrono>
@@ -159,7 +158,6 @@ struct Options : Destination {
   // For the log: every option with its value, and what was odd.
   std::vector<std::pair<std::string, std::string>> effective;
   std::vector<std::string> warnings;
-  std::vector<std::string> ignored_settings;  // the warnings that the web page shows too
 };
 
 // Where services of this host are declared.

@@ -540,9 +540,9 @@ config::Schema option_schema(CommandLine command_line) {
   schema.program = "gatehouse-proxy";
   schema.description =
       "A reverse proxy for etcd v3 clusters. Serves gRPC, REST and metrics on one port.";
+  schema.env_prefix = "GATEHOUSE_PROXY_";
   if (command_line == CommandLine::kPlain) {
     schema.syntax = config::Syntax::kGoFlag;
-    schema.env_prefix = "GATEHOUSE_PROXY_";
   } else {
     schema.program += " grpc-proxy start";
     schema.syntax = config::Syntax::kCobra;
@@ -560,6 +560,8 @@ config::Schema option_schema(CommandLine command_line) {
   schema.config_file_option = "config-file";
   schema.items = routes();
   schema.keys_of_others = {"services", "templates"};
+  schema.safeguards = {"config-file",     "endpoints",       "namespace", "cert-file", "key-file",
+                       "trusted-ca-file", "client-crl-file", "cacert",    "audit-log"};
   OptionList destination = members();
   std::ranges::move(mirrors(), std::back_inserter(destination));
   for (Option& option : destination) option.in_items = true;

@@ -68,10 +68,9 @@ void Translator::client_tls() {
     // The system's roots would let in whoever has any certificate of a public authority.
     wrong("client-cert-auth", "--client-cert-auth needs --trusted-ca-file");
   } else if (!tls.crl_file.empty()) {
-    warn(
-        "--client-crl-file has no effect without --trusted-ca-file: clients are not asked for "
-        "certificates");
-    tls.crl_file.clear();
+    wrong("client-crl-file",
+          "--client-crl-file needs --trusted-ca-file: without it, clients are not asked for "
+          "certificates");
   }
   if (has_files || options_.auto_tls) {
     options_.client_tls = std::move(tls);
@@ -159,7 +158,7 @@ void Translator::registration() {
 void Translator::names() {
   options_.dns.is_public = settings_.boolean("dns-public");
   options_.dns.prefix = settings_.string("dns-prefix");
-  doubt_prefix("dns-prefix", options_.dns.prefix);
+  refuse_pattern("dns-prefix", options_.dns.prefix);
   if (options_.dns.prefix.ends_with('/')) options_.dns.prefix.pop_back();
   for (const std::string& text : settings_.list("dns-zones")) {
     std::optional<dns::Name> zone = dns::Name::parse(text);
@@ -261,7 +260,6 @@ void Translator::process() {
   options_.log.outputs = settings_.list("log-outputs");
   if (options_.log.outputs.empty()) wrong("log-outputs", "--log-outputs must not be empty");
   if (mistakes_.all().empty()) effective();
-  options_.ignored_settings = settings_.ignored();
   options_.warnings.insert(options_.warnings.begin(), settings_.warnings().begin(),
                            settings_.warnings().end());
 }

@@ -84,7 +84,7 @@ void Translator::destination() {
     }
   }
   options_.key_namespace = settings_.string("namespace");
-  doubt_prefix("namespace", options_.key_namespace);
+  refuse_pattern("namespace", options_.key_namespace);
   member_tls();
   members();
   account();
@@ -134,13 +134,7 @@ void Translator::members() {
       wrong("endpoints", seen.add(called("endpoints"), text, address->to_string()));
     }
   }
-  const auto is_clear = [](const std::string& text) { return text.starts_with("http://"); };
-  const auto clear = std::ranges::find_if(options_.endpoints, is_clear);
-  if (clear != options_.endpoints.end() && options_.tls_unless_stated &&
-      (settings_.is_set("cacert") || settings_.is_set("cert"))) {
-    warn(called("endpoints") + ": " + *clear + " is reached without TLS, despite " +
-         called(settings_.is_set("cacert") ? "cacert" : "cert") + "; use https://");
-  }
+  refuse_clear_endpoints();
   options_.endpoints_auto_sync_interval = duration("endpoints-auto-sync-interval");
   options_.discovery_srv_name = settings_.string("discovery-srv-name");
   options_.insecure_discovery = settings_.boolean("insecure-discovery");
@@ -175,6 +169,19 @@ void Translator::members() {
   options_.health_check_interval = duration("health-check-interval");
   options_.connect_timeout = duration("connect-timeout");
   options_.outage_wait = duration("outage-wait");
+}
+
+void Translator::refuse_clear_endpoints() {
+  const auto is_clear = [](const std::string& text) { return text.starts_with("http://"); };
+  const auto clear = std::ranges::find_if(options_.endpoints, is_clear);
+  if (clear == options_.endpoints.end()) return;
+  // A route may reach its own members in clear text although it inherits the files.
+  for (const char* name : {"cacert", "cert"}) {
+    if (!settings_.is_set(name) || settings_.string(name).empty()) continue;
+    return wrong("endpoints", called("endpoints") + ": " + *clear +
+                                  " would be reached without TLS, despite " + called(name) +
+                                  "; use https://, or remove " + called(name));
+  }
 }
 
 bool Translator::has_other_members() const {
@@ -218,10 +225,10 @@ void Translator::user_token_key() {
   }
 }
 
-void Translator::doubt_prefix(const char* name, const std::string& prefix) {
+void Translator::refuse_pattern(const char* name, const std::string& prefix) {
   if (!settings_.is_set(name) || !prefix.ends_with('*')) return;
-  warn(called(name) + " takes a prefix, not a pattern: \"" + prefix +
-       "\" matches only keys that contain the *; remove it");
+  wrong(name, called(name) + " takes a prefix, not a pattern: \"" + prefix +
+                  "\" matches only keys that contain the *; remove it");
 }
 
 void Translator::doubt_memory_size(const char* name) {
@@ -239,7 +246,7 @@ void Translator::mirrors() {
     wrong("mirror", seen.add(called("mirror"), text, prefix));
     options_.mirror_prefixes.push_back(prefix);
     all = all || prefix.empty();
-    doubt_prefix("mirror", prefix);
+    refuse_pattern("mirror", prefix);
     const std::string& outer = options_.key_namespace;
     // Keys below the namespace "/" may well begin with another slash.
     if (outer.size() > 1 && prefix.starts_with(outer)) {

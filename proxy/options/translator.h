@@ -87,6 +87,7 @@ class Translator {
   void destination();
   void member_tls();
   void members();
+  void refuse_clear_endpoints();
   // Whether this route names its own members, and so inherits nothing about the top-level ones.
   bool has_other_members() const;
   // Takes etcdctl's flags. Errors do not quote their values.
@@ -94,8 +95,8 @@ class Translator {
   // A cluster that received tokens signed for another one could replay them there.
   void user_token_key();
   void mirrors();
-  // These warn of values that are valid, but probably mean something else to their author.
-  void doubt_prefix(const char* name, const std::string& prefix);
+  void refuse_pattern(const char* name, const std::string& prefix);
+  // Warns of a size that is valid, but probably lacks its unit.
   void doubt_memory_size(const char* name);
 
   void warn(std::string text) { options_.warnings.push_back(std::move(text)); }

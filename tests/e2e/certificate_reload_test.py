@@ -29,7 +29,7 @@ class Reload(support.Case):
             member = self.members[engine] = pki.Member(self, pki.member_program(engine), self.own, self.root.file, revoked=self.crl)
             member.start()
             port, metrics_port = cluster.free_port(), cluster.free_port()
-            self.serving(pki.proxy_program(engine), "grpc-proxy", "start", f"--endpoints=http://127.0.0.1:{member.health_port}",
+            self.serving(pki.proxy_program(engine), "grpc-proxy", "start", f"--endpoints=https://{member.endpoint}",
                          f"--listen-addr=127.0.0.1:{port}", f"--metrics-addr=http://127.0.0.1:{metrics_port}",
                          f"--cert-file={self.own.file}", f"--key-file={self.own.key}", f"--trusted-ca-file={self.root.file}",
                          f"--client-crl-file={self.crl}", f"--cacert={self.root.file}")

@@ -150,16 +150,18 @@ class InPlace(Case):
         member = cluster.server_binary(cluster.OURS)
         for program, right, wrong, lines in (
                 (member, "name: x\ninitial-cluster: x=http://localhost:2380\n", "nmae: x\nsnapshot-count: many\n",
-                 "F:2: snapshot-count: invalid value \"many\": parse error\nF:1: nmae: unknown key\n"),
+                 "F:2: snapshot-count: invalid value \"many\": parse error\nF:1: nmae: unknown key; did you mean name?\n"),
                 (support.PROXY, "endpoints: [a:1]\n", "endpoints: a\ntheads: 1\n",
-                 "F:2: theads: unknown key\nF:1: --endpoints: address \"a\": missing port; use host:port\n")):
+                 "F:2: theads: unknown key; did you mean threads?\nF:1: --endpoints: address \"a\": missing port; use host:port\n")):
             for encoding in ("utf-8", "utf-8-sig", "utf-16"):
                 for end in ("\n", "\r\n", "\r"):
                     self.assertEqual(self.check(program, right.replace("\n", end).encode(encoding))[:2],
                                      (0, "the configuration is right\n"))
                     self.assertEqual(self.check(program, wrong.replace("\n", end).encode(encoding))[:2], (1, lines))
-            code, _, err = self.check(program, b"")
+            code, _, err = self.check(program, b"# only a comment\n")
             self.assertEqual((code, "no settings in" in err), (0, True), err)
+            code, out, _ = self.check(program, b"")
+            self.assertEqual((code, "F is empty" in out), (1, True), out)
 
 
 if __name__ == "__main__":

@@ -25,9 +25,6 @@ class Files(support.Case):
         path.write_text(text)
         return path
 
-    def page_warnings(self, proxy):
-        return json.loads(cluster.http_get(proxy.port, "/debug/declarations")[1])["warnings"]
-
     def test_a_key_with_underscores_and_capitals_applies(self):
         members, tls = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS)), certificates.make(self.scratch())
         file = self.file(f"cert_file: {tls.cert}\nKEY_FILE: {tls.key}\nTrusted_CA_File: {tls.ca}\n")
@@ -35,48 +32,43 @@ class Files(support.Case):
         cluster.ctl(url, "--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key, "put", "a", "1", program=GATEHOUSECTL)
         self.assertNotEqual(tool(url, "--cacert", tls.ca, "--command-timeout=1s", "get", "a").returncode, 0)
 
-    def test_ignored_settings_show_in_the_log_on_the_page_and_in_a_check(self):
+    def test_what_the_proxy_would_ignore_fails_a_start_a_check_and_a_reload(self):
         members = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS))
-        self.assertEqual(self.page_warnings(self.proxy(members.endpoints)), [])
-        file = self.file("namespce: /team/\nhealth-check-interval: 5\nlog-level: info\nlog_level: debug\nconnect-timeout: 3000000000\n")
-        expected = [f"{file}:1: namespce: unknown key, ignored; did you mean namespace?",
-                    f"{file}:4: log_level: unknown key, ignored; did you mean log-level?",
-                    f"{file}:2: health-check-interval: 5 needs a unit (such as 5s), ignored"]
+        file = self.file("namespce: /team/\nmax-stale: 60\n")
+        expected = [f"{file}:2: max-stale: 60 needs a unit (such as 60s)", f"{file}:1: namespce: unknown key; did you mean namespace?"]
+        flags = [f"--config-file={file}", f"--endpoints={members.endpoint}", "--listen-addr=127.0.0.1:0"]
+        self.assertEqual(command(support.PROXY, *flags), (1, "", expected[0] + "\n"))
+        checked = command(support.PROXY, *flags, "--check-config")
+        self.assertEqual((checked.returncode, checked.stdout.splitlines()), (1, expected))
+
+        file.write_text("namespace: /team/\n")
         proxy = self.proxy(members.endpoints, f"--config-file={file}")
-        self.assertEqual(self.page_warnings(proxy), expected)
-        for warning in expected:
-            self.assert_logs(proxy, warning)
-        effective = json.loads(self.assert_logs(proxy, "starting gatehouse-proxy"))
-        self.assertEqual([effective[name] for name in ("health-check-interval", "connect-timeout", "log-level")], ["2s", "3s", "info"])
+        self.file("namespce: /team/\n").replace(file)
+        self.assertIn(expected[1], self.assert_logs(proxy, "the changed configuration has a mistake"))
 
-        checked = command(support.PROXY, "--config-file", file, "--check-config")
-        self.assertEqual((checked.returncode, checked.stdout.splitlines()), (1, [text.partition(", ignored")[0] for text in expected]))
-        self.assertIn("did you mean namespace?", checked.stderr)
-
-        self.file("log-levle: debug\n").replace(file)
-        self.assert_logs(proxy, "log-levle: unknown key, ignored; did you mean log-level?")
+    def test_an_emptied_file_leaves_the_endpoints(self):
+        members, port = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS)), cluster.free_port()
+        file = self.file(f"endpoints: {members.endpoint}\n")
+        proxy = self.serving(support.PROXY, f"--config-file={file}", f"--listen-addr=127.0.0.1:{port}")
+        for rest, error in (("", f"{file} is empty"), ("# generated\n", "endpoints is not set")):
+            file.write_text(rest)
+            self.assert_logs(proxy, error)
+        self.assertNotIn("changed the endpoints", proxy.log())
+        self.assertEqual(support.put(port, "a", "1")[0], 200)
 
     def test_a_route_follows_the_same_rules(self):
         file = self.file("routes:\n- {name: a, listen_addr: '127.0.0.1:0', endpoints: 'a:1', connect_timeout: 5, outage-wait: 0}\n")
         self.assertEqual(command(support.PROXY, "--config-file", file, "--check-config")[:2],
                          (1, f"{file}:2: routes[0].connect-timeout: 5 needs a unit (such as 5s)\n"))
 
-    def test_a_file_that_started_the_previous_release_still_starts_and_keeps_its_limits(self):
-        file = self.file("max-stale: 1\nlog_level: loud\n")
-        proxy = self.proxy([f"127.0.0.1:{cluster.free_port()}"], f"--config-file={file}")
-        self.assertEqual(json.loads(self.assert_logs(proxy, "starting gatehouse-proxy"))["max-stale"], "1ns")
-        unit, level = self.page_warnings(proxy)
-        self.assertIn("max-stale: 1 needs a unit (such as 1s), taken as nanoseconds", unit)
-        self.assertRegex(level, 'log-level: invalid value "loud".*, ignored')
-
     def test_a_member_reads_its_file_as_etcd_does_and_says_so(self):
         checked = command(member_program(), "--check-config", "--config-file", self.file("grpc-keepalive-interval: 30\n"))
         self.assertEqual(checked.returncode, 0)
         self.assertIn("30 needs a unit (such as 30s); as in etcd, it now means nanoseconds", checked.stderr)
         checked = command(member_program(), "--check-config", "--config-file", self.file("data_dir: /dev/null\ntrusted-ca-file: ca\n"))
-        self.assertEqual((checked.returncode, checked.stdout.count("unknown key\n"), checked.stdout.count("\n")), (1, 2, 2))
-        self.assertIn("did you mean data-dir?", checked.stderr)
-        self.assertIn("did you mean client-transport-security.trusted-ca-file?", checked.stderr)
+        self.assertEqual((checked.returncode, checked.stdout.count("unknown key;"), checked.stdout.count("\n")), (1, 2, 2))
+        self.assertIn("did you mean data-dir?", checked.stdout)
+        self.assertIn("did you mean client-transport-security.trusted-ca-file?", checked.stdout)
 
 
 class Flags(support.Case):
@@ -89,33 +81,42 @@ class Flags(support.Case):
                 self.assertEqual(checked.returncode, 0, checked)
                 self.assertIn(warning, checked.stderr)
 
+    def test_values_that_would_lose_a_safeguard_are_refused(self):
+        for program, line, error in (
+                (support.PROXY, "--mirror /config/*", "--mirror takes a prefix, not a pattern"),
+                (support.PROXY, "--namespace /team/*", "--namespace takes a prefix, not a pattern"),
+                (support.PROXY, "--dns-prefix /skydns/*", "--dns-prefix takes a prefix, not a pattern"),
+                (support.PROXY, "--namespace --threads=1", "would take the flag --threads as its value"),
+                (support.PROXY, "--audit-log=false", "--audit-log is not a switch"),
+                (support.PROXY, "--namespace=${TEAM}", "variables are not expanded"),
+                (support.PROXY, "--endpoints=http://a:1 --cacert=ca.crt", "http://a:1 would be reached without TLS"),
+                (member_program(), "--client-cert-auth", "--client-cert-auth needs an https:// URL"),
+                (member_program(), "--trusted-ca-file=ca.crt", "--trusted-ca-file needs an https:// URL"),
+                (member_program(), "--peer-client-cert-auth", "--peer-client-cert-auth needs an https:// URL"),
+                (member_program(), "--backup-to=~/backups", "--backup-to begins with ~")):
+            with self.subTest(line):
+                checked = command(program, *line.split(), "--check-config")
+                self.assertEqual(checked.returncode, 1, checked)
+                self.assertIn(error, checked.stdout)
+
     def test_the_proxy_warns_of_values_that_mean_something_else(self):
         self.assert_warns(support.PROXY, (
-            ("--mirror /config/*", "--mirror takes a prefix, not a pattern"),
-            ("--namespace /team/*", "--namespace takes a prefix, not a pattern"),
-            ("--dns-prefix /skydns/*", "--dns-prefix takes a prefix, not a pattern"),
             ("--namespace /team/ --mirror /team/a/", 'mirrors "/team//team/a/"'),
             ("--mirror /a/ --mirror /b/", "--mirror is given more than once"),
-            ("--namespace --threads=1", "takes the flag --threads as its value"),
             ("--mirror=true", "--mirror is not a switch"),
-            ("--audit-log=false", "--audit-log is not a switch"),
             ("--data-dir=~/proxy", "--data-dir begins with ~"),
-            ("--namespace=${TEAM}", "variables are not expanded"),
             ("--mirror-max-bytes=512", "--mirror-max-bytes is only 512 bytes"),
             ("--response-memory-bytes=64", "--response-memory-bytes is only 64 bytes"),
-            (f"--endpoints=http://a:1 --cacert={certificates.make(self.scratch()).ca}", "http://a:1 is reached without TLS"),
-            ("GATEHOUSE_PROXY_NAMESPCE=/a/", "did you mean GATEHOUSE_PROXY_NAMESPACE?"),
-            ("GATEHOUSE_PROXY_NAMESPACE=/a/ grpc-proxy start", "GATEHOUSE_PROXY_NAMESPACE is ignored")))
+            ("GATEHOUSE_PROXY_SERVICE_HOST=10.0.0.1", "unrecognized environment variable")))
 
     def test_the_member_warns_of_values_that_mean_something_else(self):
         self.assert_warns(member_program(), (
             ("--auto-compaction-mode=revision --auto-compaction-retention=1h", "retains 3600000000000 revisions"),
             ("--quota-backend-bytes=8", "--quota-backend-bytes is only 8 bytes"),
             ("--auth-token=simple,ttl=1h", "--auth-token=simple ignores its options"),
-            ("--trusted-ca-file=ca.crt", "--trusted-ca-file has no effect"),
-            ("--peer-client-cert-auth", "peers are not asked for certificates"),
+            ("--peer-trusted-ca-file=ca.crt", "peers are not asked for certificates"),
             ("--cors=http://a:1 --cors=http://b:1", "--cors is given more than once"),
-            ("--backup-to=~/backups", "--backup-to begins with ~")))
+            ("--data-dir=~/data", "--data-dir begins with ~")))
 
     def test_right_values_get_no_warning(self):
         for words in ([support.PROXY, "--mirror=*", "--mirror-max-bytes=512MiB", "--namespace=/team/", "--user=a:${b"],
@@ -164,7 +165,9 @@ class Flags(support.Case):
     def test_help_begins_with_examples_that_parse_and_the_main_flags(self):
         directory = self.scratch()
         tls = certificates.make(directory)
-        files = {"ca.crt": tls.ca, "proxy.crt": tls.cert, "proxy.key": tls.key, "proxy.yml": "/dev/null", "etcd.conf.yml": "/dev/null"}
+        defaults = directory / "defaults.yml"
+        defaults.write_text("{}")
+        files = {"ca.crt": tls.ca, "proxy.crt": tls.cert, "proxy.key": tls.key, "proxy.yml": defaults, "etcd.conf.yml": defaults}
         for program, without_effect in ((member_program(), "--check-config"), (support.PROXY, "--check-config"), (GATEHOUSECTL, "--help")):
             sections = command(program, "--help").stdout.split("\n\n")
             self.assertEqual([text.partition("\n")[0] for text in sections[1:4]], ["Usage:", "Examples:", "Main flags:"])

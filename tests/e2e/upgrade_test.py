@@ -103,6 +103,21 @@ class Upgrade(UpgradeCase):
         self.stop()
         self.assertIsNone(created(users, RECORD), "the old process must have resumed its services")
 
+    def test_a_file_that_the_new_process_refuses_leaves_the_old_one_serving(self):
+        users = self.users()
+        self.configure(users)
+        self.start()
+        with self.load(users) as load:
+            for change, reason in (({"namespce": "/team/"}, "namespce: unknown key"), ({"max_stale": 60}, "max-stale: 60 needs a unit")):
+                self.configure(users, **change)
+                code, out, _ = cluster.command(support.PROXY, f"--config-file={self.config}", "--check-config")
+                self.assertEqual((code, reason in out), (1, True), out)
+                self.assert_upgrade_fails(reason)
+                load.advance()
+            self.configure(users)
+            self.upgrade()
+            load.advance()
+
     def test_waits_for_the_mirrors(self):
         users = self.users()
         self.configure(users)

@@ -9,7 +9,7 @@ from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64
 from tests.ui import browser
-from tests.ui.ui_case import HOSTILE, PROGRAMS, UiCase, enable_auth, main, port_of, post, put
+from tests.ui.ui_case import PROGRAMS, UiCase, enable_auth, main, port_of, post, put
 
 
 class Verdict(UiCase):
@@ -89,13 +89,6 @@ class Verdict(UiCase):
         page = self.open(proxy.port)
         self.expect(page, "1 of 1 member usable by this proxy, 1 problem", "bad")
         self.assertIn("authentication requires --dns-public", page.text("#banners"))
-
-    def test_ignored_settings_are_shown_as_text(self) -> None:
-        page = self.open(self.proxy_for(self.members()).port)
-        page.page.route("**/debug/declarations", lambda route: route.fulfill(json={"items": [], "warnings": [HOSTILE]}))
-        page.page.reload()
-        self.expect(page, "1 of 1 member healthy, 1 warning", "warn")
-        self.assertEqual((page.texts("#banners span"), page.errors), ([HOSTILE], []))
 
     def test_a_disk_is_slow_at_the_thresholds_of_the_alert(self) -> None:
         page = self.open(port_of(self.members()[0]))

@@ -110,10 +110,12 @@ TEST_F(File, KeysMayBeInCapitals) {
 TEST_F(File, OnlyTheFirstDocumentCounts) {
   const Result<FileContent> two = parse("name: a\n---\nname: b\n");
   ASSERT_TRUE(two.ok());
-  EXPECT_THAT(two->warnings, ElementsAre("f.yaml:3: a second document, ignored; only the first one "
-                                         "is read"));
+  EXPECT_EQ(value("name: a\n---\nname: b\n", "name"), "a");
+  EXPECT_EQ(two->second_document_line, 3);
+  ASSERT_EQ(two->misplaced.size(), 1U);
+  EXPECT_EQ(two->misplaced[0].place, "f.yaml:3: name");
   for (const auto* one : {"---\nname: a\n", "name: a\n---\n", "name: a\n...\n"}) {
-    EXPECT_TRUE(parse(one)->warnings.empty()) << one;
+    EXPECT_EQ(parse(one)->second_document_line, 0) << one;
   }
 }
 
@@ -122,8 +124,7 @@ TEST_F(File, WhatIsNeitherKeyNorValueIsAMistake) {
   for (const auto* text : {",name: a\n", ",b\n-bool=x"}) {
     EXPECT_EQ(parse(text).status().message(), "f.yaml:1: neither a key nor a value") << text;
   }
-  EXPECT_THAT(parse("name: a\n---\n,\n")->warnings,
-              ElementsAre("f.yaml:3: a second document, ignored; only the first one is read"));
+  EXPECT_EQ(first_mistake("name: a\n---\n,\n"), "f.yaml:3: neither a key nor a value");
 }
 
 TEST_F(File, NothingIsNotAValue) {
@@ -174,7 +175,7 @@ TEST_F(File, MayHaveAnyEncodingAndLineEnds) {
     EXPECT_EQ(value(form, "int"), "5");
     EXPECT_TRUE(parse(form)->warnings.empty());
   }
-  EXPECT_EQ(value("client-transport-security:\n\tcert-file:\tx\t\nint:\t5\n", "cert-file"), "x");
+  EXPECT_EQ(value("client-transport-security:\n  cert-file:\tx\t\nint:\t5\n", "cert-file"), "x");
   EXPECT_EQ(value("{\n\t\"name\":\t\"a\tb\",\n\t\"int\": 5\n}\n", "name"), "a\tb");
   // Lines are counted as editors do.
   EXPECT_EQ(first_mistake("# a\r\rint: x\r\n"), "f.yaml:3: int: invalid value \"x\": parse error");
@@ -182,6 +183,24 @@ TEST_F(File, MayHaveAnyEncodingAndLineEnds) {
   EXPECT_THAT(parse("int: 1\n# Z\xfcrich\n")->warnings,
               ElementsAre("f.yaml:2: not UTF-8, read as Latin-1"));
   EXPECT_EQ(first_mistake("name: x\n\x04\nint: x\n"), "f.yaml:2: a control character (4)");
+}
+
+TEST_F(File, KeepsTheTabsOfAValue) {
+  EXPECT_EQ(value("name: |\n  cat <<-EOF\n  \ttext\n  \tEOF\n  exit 1\n", "name"),
+            "cat <<-EOF\n\ttext\n\tEOF\nexit 1\n");
+  EXPECT_EQ(value("name: |\n  \tfirst\n", "name"), "\tfirst\n");
+  EXPECT_THAT(first_mistake("name: |\n  \ta\nint: *x\n"), testing::Not(HasSubstr("tabs")));
+}
+
+TEST_F(File, RefusesTabsAsIndentationWithTheirLine) {
+  for (const char* text :
+       {"int: 1\nclient-transport-security:\n\tcert-file: x\n", "int: 1\nlist:\n\t- a\n",
+        "name: |\n  cat <<-EOF\n\ttext\n", "rooms:\n- name: a\n\tdoors: 2\n",
+        "rooms:\n- name: 'a'\n \tdoors: 2\n"}) {
+    EXPECT_THAT(first_mistake(text), testing::AllOf(testing::StartsWith("f.yaml:3: "),
+                                                    HasSubstr("line 3 is indented with tabs")))
+        << text;
+  }
 }
 
 TEST_F(File, WithoutSettingsSaysSo) {

@@ -120,6 +120,7 @@ TEST_F(Load, AFlagAndItsVariableConflictWhereThePolicySaysSo) {
 TEST_F(Load, AFileExcludesTheRestWhereThePolicySaysSo) {
   schema_.file_mode = Schema::FileMode::kExclusive;
   schema_.env_conflict = Schema::EnvConflict::kError;
+  schema_.etcd_file_rules = true;
   write("int: 1\n");
   const Settings s = settings({flag_, "--name=flag"}, {"ETCD_NAME=env", "ETCD_UINT=2"});
   EXPECT_EQ(s.string("name"), "default");
@@ -134,6 +135,7 @@ TEST_F(Load, AFileExcludesTheRestWhereThePolicySaysSo) {
 
 TEST_F(Load, AnExclusiveFileLeavesTheEnvironmentUnread) {
   schema_.file_mode = Schema::FileMode::kExclusive;
+  schema_.etcd_file_rules = true;
   write("int: 1\n");
   const Settings s = settings({"--config-file="}, {"ETCD_CONFIG_FILE=" + path_, "ETCD_UINT=x",
                                                    "ETCD_UNKNOWN=1", "ETCD_NAME="});
@@ -142,11 +144,18 @@ TEST_F(Load, AnExclusiveFileLeavesTheEnvironmentUnread) {
               ElementsAre("ETCD_UINT is ignored, because a configuration file is given"));
 }
 
-TEST_F(Load, UnknownKeysAreAWarningOrAnError) {
+TEST_F(Load, UnknownKeysAreAnErrorExceptByEtcdsRules) {
   write("name: x\nproxy: off\n");
-  EXPECT_THAT(settings({flag_}).warnings(), ElementsAre(path_ + ":2: proxy: unknown key, ignored"));
-  schema_.unknown_keys = Schema::UnknownKeys::kError;
   EXPECT_EQ(error({flag_}), path_ + ":2: proxy: unknown key");
+  schema_.etcd_file_rules = true;
+  EXPECT_THAT(settings({flag_}).warnings(), ElementsAre(path_ + ":2: proxy: unknown key, ignored"));
+}
+
+TEST_F(Load, AFlagDoesNotTakeAnotherAsItsValue) {
+  EXPECT_THAT(first_line(load(schema_, {{"--name", "--bool"}, {}})),
+              StartsWith("--name has no value, so it would take the flag --bool"));
+  EXPECT_EQ(settings({"--name=--bool"}).string("name"), "--bool");
+  EXPECT_EQ(settings({"--name", "--other"}).string("name"), "--other");
 }
 
 TEST_F(Load, ReadsATextAlone) {
@@ -252,6 +261,7 @@ TEST_F(LoadDeathTest, ABrokenTableOrAWrongQuestionIsABugOfOurs) {
 
 // A key that is misspelt is the reason, more often than not, that another is refused.
 TEST_F(Load, AFailureHasTheWarningsBesideIt) {
+  schema_.etcd_file_rules = true;
   write("nmae: x\nint: many\n");
   const Loaded loaded = load(schema_, {{flag_}, {}});
   const Exit& exit = std::get<Exit>(loaded);
@@ -261,6 +271,7 @@ TEST_F(Load, AFailureHasTheWarningsBesideIt) {
 }
 
 TEST_F(Load, ACheckFindsAllMistakes) {
+  schema_.etcd_file_rules = true;
   write("nmae: x\nint: many\nflag-only: x\ngone: x\neven: 4\n");
   const auto outcome = check(schema_, {{flag_}, {"ETCD_UINT=x"}});
   const Checked& checked = std::get<Checked>(outcome);
@@ -269,7 +280,7 @@ TEST_F(Load, ACheckFindsAllMistakes) {
   EXPECT_THAT(texts, ElementsAre("invalid value \"x\" for ETCD_UINT: parse error",
                                  path_ + ":2: int: invalid value \"many\": parse error",
                                  path_ + ":4: gone is not supported by this release: it is gone",
-                                 path_ + ":1: nmae: unknown key"));
+                                 path_ + ":1: nmae: unknown key; did you mean name?"));
   EXPECT_EQ(checked.settings.int64("int"), -1);
   EXPECT_EQ(checked.settings.uint64("even"), 4U);
   EXPECT_EQ(checked.settings.line_of("even"), path_ + ":5");

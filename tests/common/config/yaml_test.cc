@@ -30,7 +30,8 @@ TEST(Yaml, ItemsComeFromEveryDocument) {
   EXPECT_EQ(listed("services: [{name: a}]\n---\nservices: [{nme: b}]\n"),
             "a: f:3: services[1].nme: unknown key");
   EXPECT_EQ(listed("services: [{name: a}]\n---\n,\n"), "f:3: neither a key nor a value");
-  EXPECT_EQ(listed(""), "");
+  EXPECT_EQ(listed("# none yet\n"), "");
+  EXPECT_EQ(listed(" \n"), "f is empty; to declare nothing, write \"services: []\"");
 }
 
 TEST(Yaml, ExplicitKeysAndEarlierMergesWin) {

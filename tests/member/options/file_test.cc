@@ -203,6 +203,51 @@ TEST(ConfigFiles, AreRefusedWithFileLineAndKey) {
   }
 }
 
+TEST(ConfigFiles, AreRefusedIfASafeguardWouldBeIgnored) {
+  for (const auto& [text, message] : std::vector<std::pair<std::string, std::string>>{
+           {"backup_to: /b", ":1: backup_to: unknown key; did you mean backup-to?"},
+           {"backup: {to: /b}", ":1: backup: unknown key; did you mean backup-to?"},
+           {"backup-to: /b\nbackup-retenton: 90d", "did you mean backup-retention?"},
+           {"backup-to: /b\nbackup-retention: 90", ":2: backup-retention: 90 needs a unit"},
+           {"backup-to: ~/b", ":1: backup-to begins with ~"},
+           {"name: a\n---\nbackup-to: /b", ":3: backup-to: options are read only from the first"},
+           {"audit_log: a", "did you mean audit-log?"},
+           {"client-cert-auth: true\nclient-transport-security: {client-cert-auth: false}",
+            "did you mean client-transport-security.client-cert-auth?"},
+           {"peer-transport-security: {allowed_cn: [a]}", "allowed_cn: unknown key"},
+           {"client-transport-security: {crl-file: l}", "available only as a flag"},
+           {"", " is empty; restore its settings"},
+       }) {
+    SCOPED_TRACE(text);
+    const config::Exit exit = failure(text);
+    EXPECT_EQ(exit.code, 1);
+    EXPECT_THAT(first_line(exit), HasSubstr(message));
+  }
+  const ConfigFile file("name: a\n");
+  EXPECT_THAT(first_line(ending({file.flag()}, {"ETCD_BACKUP_TO=/b"})),
+              StartsWith("ETCD_BACKUP_TO would be ignored"));
+  EXPECT_THAT(first_line(ending({file.flag(), "--client-cert-auth"})),
+              HasSubstr("set client-transport-security.client-cert-auth in the file"));
+  EXPECT_THAT(first_line(ending({}, {"ETCD_BACKUPTO=/b"})),
+              HasSubstr("did you mean ETCD_BACKUP_TO?"));
+}
+
+TEST(ConfigFiles, MayHaveWhatEtcdIgnoresIfNoSafeguardIsLost) {
+  for (const char* text :
+       {"data_dir: /d", "owner: me", "hostname: h", "endpoint: e", "client-cert-auth: false",
+        "backup_to: /a\nbackup-to: /b", "client-transport-security:\n  ca-file:\n",
+        "name: a\n---\nname: b", "name: a\n---\n,", "# only comments\n"}) {
+    SCOPED_TRACE(text);
+    EXPECT_THAT(from_file(text).warnings,
+                Contains(testing::AnyOf(HasSubstr("ignored"), HasSubstr("no settings"))));
+  }
+  EXPECT_EQ(from_file("backup-to: /b", {}, {"ETCD_BACKUP_TO=/b", "ETCD_CLIENT_CERT_AUTH=false"})
+                .backup.target.location,
+            "/b");
+  options({}, {"ETCD_DATADIR=/d", "ETCD_BACKUP_DIR=/b", "ETCD_BACKUP_PORT=1", "ETCD_HOSTNAME=h",
+               "ETCD_ENDPOINT=e", "ETCD_BACKUP_TO="});
+}
+
 TEST(ConfigFiles, AreCheckedAsAWhole) {
   const ConfigFile file(
       "nmae: x\n"
@@ -219,7 +264,7 @@ TEST(ConfigFiles, AreCheckedAsAWhole) {
   EXPECT_FALSE(exit.to_stderr);
   const std::string at = file.path() + ":";
   for (const std::string& line : {
-           at + "1: nmae: unknown key",
+           at + "1: nmae: unknown key; did you mean name?",
            at + "2: --election-timeout[1000ms] should be at least as 5 times as "
                 "--heartbeat-interval[500ms]",
            at + "3: expected IP in URL for binding (http://example.com:1)",

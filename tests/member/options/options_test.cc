@@ -308,15 +308,53 @@ TEST(Options, TlsTowardsClients) {
   EXPECT_EQ(o.client_tls.server->client_auth, tls::ClientAuth::kNone);
   EXPECT_EQ(o.self_signed_cert_validity_years, 3U);
 
-  o = with({"--cert-file=c", "--key-file=k", "--client-crl-file=l"});
-  EXPECT_EQ(o.client_tls.server->crl_file, "");
-  EXPECT_THAT(o.warnings, Contains(HasSubstr("no client certificate is requested")));
-
   // In clear text the files mean nothing, but somebody meant them.
-  o = options({"--cert-file=c", "--client-cert-auth"});
+  o = options({"--cert-file=c"});
   EXPECT_FALSE(o.client_tls.server.has_value());
   EXPECT_THAT(o.warnings, Contains(StartsWith("scheme is http or unix while key and cert files")));
+
+  o = options({"--auto-tls", "--client-cert-auth", "--advertise-client-urls=https://a:1",
+               "--listen-client-urls=https://0.0.0.0:1,http://127.0.0.1:2"});
   EXPECT_THAT(o.warnings, Contains(StartsWith("scheme is http or unix while --client-cert-auth")));
+}
+
+TEST(Options, ACheckOfCertificatesThatWouldAdmitEveryoneIsRefused) {
+  const std::string metrics = "--listen-metrics-urls=https://127.0.0.1:1";
+  const std::string peers = "--listen-peer-urls=https://127.0.0.1:1";
+  for (const auto& [words, message] : std::vector<std::pair<Words, std::string>>{
+           {{"--client-cert-auth"}, "--client-cert-auth needs an https:// URL in --listen-client"},
+           {{"--client-cert-auth", "--auto-tls", metrics}, "--client-cert-auth needs an https://"},
+           {{"--trusted-ca-file=ca"}, "--trusted-ca-file needs an https://"},
+           {{"--peer-client-cert-auth"}, "--peer-client-cert-auth needs an https://"},
+           {{"--client-crl-file=l", "--auto-tls", metrics}, "--client-crl-file needs --trusted-ca"},
+           {{"--client-cert-allowed-hostname=a"}, "--client-cert-allowed-hostname needs"},
+           {{"--peer-crl-file=l"}, "--peer-crl-file needs --peer-trusted-ca-file"},
+           {{"--peer-cert-allowed-cn=a", "--peer-auto-tls", peers}, "--peer-cert-allowed-cn needs"},
+       }) {
+    EXPECT_THAT(first_line(ending(words)), StartsWith(message));
+  }
+  options({"--trusted-ca-file=ca", "--auto-tls", metrics});
+  options({"--peer-trusted-ca-file=ca"});
+}
+
+TEST(Options, AMemberThatListensForPeersOnlyOnLoopbackNamesTheFlag) {
+  const std::string advertise = "--initial-advertise-peer-urls=http://10.0.0.1:2380";
+  const std::string two = "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380";
+  const auto advice = HasSubstr("only on loopback; set --listen-peer-urls=http://10.0.0.1:2380");
+  for (const std::string& peers : {two, std::string("--join=http://10.0.0.2:2380")}) {
+    EXPECT_THAT(ending({"--name=a", advertise, peers}).text, advice);
+    const config::Exit checked = ending({"--name=a", advertise, peers, "--check-config"});
+    EXPECT_EQ(checked.code, 1);
+    EXPECT_THAT(checked.text, advice);
+  }
+  // Alone, or perhaps behind a tunnel.
+  EXPECT_THAT(options({"--name=a", advertise}).warnings, Contains(advice));
+  EXPECT_THAT(options({advertise, two, "--listen-peer-urls=http://[::1]:1"}).warnings,
+              Contains(advice));
+  EXPECT_THAT(options({"--initial-advertise-peer-urls=http://a:1"}).warnings,
+              Contains(HasSubstr("set --listen-peer-urls=http://0.0.0.0:1")));
+  EXPECT_THAT(options({advertise, two, "--listen-peer-urls=http://0.0.0.0:2380"}).warnings,
+              Not(Contains(advice)));
 }
 
 TEST(Options, CipherSuitesHaveTwoSpellings) {

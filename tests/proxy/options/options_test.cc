@@ -123,7 +123,7 @@ TEST(Options, OfDns) {
 const Words kAllFlagsOfEtcd = {
     "--listen-addr=0.0.0.0:23791",
     "--metrics-addr=http://127.0.0.1:4001",
-    "--endpoints=http://10.0.0.1:2379,https://b:2379",
+    "--endpoints=10.0.0.1:2379,https://b:2379",
     "--endpoints-auto-sync-interval=30s",
     "--discovery-srv=example.com",
     "--discovery-srv-name=blue",
@@ -134,7 +134,7 @@ const Words kAllFlagsOfEtcd = {
     "--advertise-client-url=10.0.0.9:23790",
     "--resolver-prefix=",
     "--resolver-ttl=0",
-    "--namespace=",
+    "--namespace=/team/",
     "--enable-pprof",
     "--data-dir=/var/lib/proxy",
     "--max-send-bytes=1000",
@@ -166,7 +166,7 @@ void expect_all_flags(const Options& o) {
   EXPECT_EQ(o.listen_addr, "0.0.0.0:23791");
   EXPECT_EQ(o.listen_addresses.at(0).port, 23791);
   EXPECT_EQ(o.metrics_address->to_string(), "127.0.0.1:4001");
-  EXPECT_THAT(o.endpoints, ElementsAre("http://10.0.0.1:2379", "https://b:2379"));
+  EXPECT_THAT(o.endpoints, ElementsAre("10.0.0.1:2379", "https://b:2379"));
   EXPECT_TRUE(o.endpoints_given);
   EXPECT_EQ(o.endpoints_auto_sync_interval, seconds(30));
   EXPECT_EQ(o.discovery_srv, "example.com");
@@ -224,7 +224,7 @@ TEST(Options, TakeAllFlagsOfEtcdAsVariablesAndFromAFile) {
     std::string upper = name;
     for (char& c : upper) c = c == '-' ? '_' : static_cast<char>(toupper(c));
     variables.push_back("GATEHOUSE_PROXY_" + upper + "=" + value);
-    yaml += name + ": " + value + "\n";
+    yaml += name + ": '" + value + "'\n";
   }
   expect_all_flags(options({}, variables));
   const ConfigFile file(yaml);
@@ -305,14 +305,21 @@ TEST(Options, FlagBeatsEnvironmentBeatsFile) {
                                  Contains(Pair("drain-timeout", "10s"))));
 }
 
-TEST(Options, TheSubCommandLeavesTheEnvironmentOutAsEtcdDoes) {
-  EXPECT_EQ(options(etcd({}), {"GATEHOUSE_PROXY_THREADS=2"}).threads, 0U);
+TEST(Options, TheSubCommandReadsTheEnvironmentToo) {
+  EXPECT_EQ(options(etcd({}), {"GATEHOUSE_PROXY_NAMESPACE=/a/"}).key_namespace, "/a/");
+  EXPECT_EQ(options(etcd({"--threads=1"}), {"GATEHOUSE_PROXY_THREADS=2"}).threads, 1U);
 }
 
 TEST(Options, KubernetesVariablesOfAServiceOfThatNameAreWarningsOnly) {
-  const Options o = options(
-      {}, {"GATEHOUSE_PROXY_PORT=tcp://10.0.0.1:23790", "GATEHOUSE_PROXY_SERVICE_HOST=10.0.0.1"});
-  EXPECT_EQ(o.warnings.size(), 2U);
+  Words variables;
+  for (const std::string service : {"", "METRICS_", "DNS_", "LOG_", "SERVICES_"}) {
+    for (const char* link : {"PORT", "SERVICE_HOST", "SERVICE_PORT", "SERVICE_PORT_CLIENT",
+                             "PORT_2379_TCP", "PORT_2379_TCP_ADDR", "PORT_2379_TCP_PROTO"}) {
+      variables.push_back("GATEHOUSE_PROXY_" + service + link + "=x");
+    }
+  }
+  EXPECT_EQ(options({}, variables).warnings.size(), variables.size());
+  EXPECT_EQ(options(etcd({}), variables).warnings.size(), variables.size());
 }
 
 TEST(Options, ListenOnSeveralAddressesAndUnixSockets) {
@@ -382,10 +389,8 @@ TEST(Options, ServeWithTlsIfThereIsACertificateOrOneIsToBeMade) {
             tls::ClientAuth::kRequire);
 
   EXPECT_EQ(failure({"--client-cert-auth"}), "--client-cert-auth needs --trusted-ca-file");
-  const Options nobody_asked = options(with({"--client-crl-file=/l"}));
-  EXPECT_EQ(nobody_asked.client_tls->crl_file, "");
-  EXPECT_THAT(nobody_asked.warnings,
-              ElementsAre(StartsWith("--client-crl-file has no effect without")));
+  EXPECT_THAT(failure(with({"--client-crl-file=/l"})),
+              StartsWith("--client-crl-file needs --trusted-ca-file"));
   EXPECT_THAT(failure({"--trusted-ca-file=/ca"}),
               StartsWith("--trusted-ca-file needs --cert-file and --key-file, or --auto-tls"));
   EXPECT_EQ(failure({"--listen-addr=https://a:1"}),
@@ -451,7 +456,7 @@ TEST(Options, ACheckListsAllMistakes) {
   for (const std::string& line : {
            std::string("invalid value \"x\" for flag -threads: parse error"),
            std::string("flag provided but not defined: -xyz"),
-           at + "1: endpionts: unknown key",
+           at + "1: endpionts: unknown key; did you mean endpoints?",
            at + "2: --endpoints: address \"b\": missing port; use host:port",
            at + "3: --listen-addr https://:1 needs --cert-file and --key-file, or --auto-tls",
            at + "4: tls: cert_file /nowhere/c: No such file or directory",
@@ -548,7 +553,7 @@ TEST(Options, PrintTheHelp) {
     const config::Exit exit = ending(words);
     EXPECT_EQ(exit.code, 0);
     EXPECT_THAT(exit.text, AllOf(HasSubstr("gatehouse-proxy grpc-proxy start [flags]"),
-                                 Not(HasSubstr("GATEHOUSE_PROXY_"))));
+                                 HasSubstr("GATEHOUSE_PROXY_")));
   }
 }
 
