@@ -57,7 +57,6 @@ void Agent::begin(const std::string& inherited) {
 void Agent::declare(const Declared& declared) {
   metrics_.rejected.set(static_cast<double>(declared.rejected.size()));
   problems_ = declared.rejected;
-  problems_.insert(problems_.end(), declared.warnings.begin(), declared.warnings.end());
   registers_ = !declared.services.empty() || !options_.services.group.empty();
   if (address_.empty() && !host_address_ &&
       (registers_ || !declared.templates.empty() || options_.services.has_files)) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/duration.h"
+#include "common/base/plain_text.h"
 #include "common/config/config.h"
 #include "etcd/services/live_record.h"
 #include "proxy/agent/declarations/record.h"
@@ -169,14 +170,33 @@ void take_entries(const config::Listed& listed, const std::string& path, const c
 
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
                                       const std::string& host_name, bool saved) {
-  const Result<Settings> entry =
-      config::load_text({.options = service_fields(), .items = check_list()}, source, text);
-  if (!entry.ok()) return entry.status();
-  for (const std::string& warning : entry->warnings()) {
-    if (saved || warning.find("second document") == std::string::npos) continue;
-    return invalid_argument(source + ": more than one document; add one service per request");
+  const config::Schema schema{.options = service_fields(), .items = check_list()};
+  const auto invalid = saved ? config::InvalidFields::kSkip : config::InvalidFields::kRefuse;
+  Result<Settings> entry = config::load_text(schema, source, text, invalid);
+  if (!entry.ok() && saved) {
+    entry = config::load_text(schema, source, with_expanded_tabs(text), invalid);
   }
+  if (!entry.ok()) return entry.status();
   return declaration_of(*entry, host_name, /*of_root=*/false);
+}
+
+std::string with_expanded_tabs(const std::string& stored) {
+  constexpr size_t kTabWidth = 8;
+  const Result<PlainText> plain = plain_text(stored);
+  if (!plain.ok()) return stored;
+  std::string text;
+  size_t line_start = 0;
+  bool in_indentation = true;
+  for (const char c : plain->text) {
+    if (c == '\t' && in_indentation) {
+      text.append(kTabWidth - (text.size() - line_start) % kTabWidth, ' ');
+      continue;
+    }
+    text += c;
+    in_indentation = c == '\n' || (in_indentation && c == ' ');
+    if (c == '\n') line_start = text.size();
+  }
+  return text;
 }
 
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
@@ -211,6 +231,9 @@ Result<DeclaredFile> parse_declarations(const std::string& path, const env::Whol
   DeclaredFile file;
   take_entries(*services, path, "services", service, file.entries, file.mistakes);
   take_entries(*templates, path, "templates", rendered, file.templates, file.mistakes);
+  const config::ListKey lists = std::max(services->key, templates->key);
+  file.looks_truncated = lists == config::ListKey::kWithoutValue ||
+                         (lists == config::ListKey::kAbsent && services->unknown_keys.empty());
   if (!has_options) {
     for (const std::string& place : services->unknown_keys) {
       file.mistakes.push_back(place + ": unknown key; declare services under \"services:\"");

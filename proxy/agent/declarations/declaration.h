@@ -54,11 +54,14 @@ struct DeclaredFile {
   std::vector<Entry> entries;
   std::vector<Template> templates;
   std::vector<std::string> mistakes;  // each begins with its place
+  // It has no list, and ends like the output of a command that failed: with only comments, or with
+  // "services:" or "templates:" alone.
+  bool looks_truncated = false;
 };
 
 // Entries without an instance have that of `host_name`. The file may have other keys if it is the
-// proxy's own (`has_options`). InvalidArgument where it cannot be read as a whole. Commands
-// and templates are mistakes unless only root can write to the file, or this is a dry run.
+// proxy's own (`has_options`). InvalidArgument if it is blank or cannot be read as a whole.
+// Commands and templates are mistakes unless only root can write to the file, or this is a dry run.
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
                                        bool has_options, bool dry_run = false);
 // The same for contents that have been read.
@@ -67,8 +70,13 @@ Result<DeclaredFile> parse_declarations(const std::string& path, const env::Whol
                                         bool dry_run);
 
 // One entry by itself, which may not have a command. `source` is what messages call the text.
-// A second document is an error, unless the text was `saved` by a release that ignored it.
+// A `saved` text was accepted once, and is read as it was then: without its invalid fields and
+// further documents, and with tabs for indentation.
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
                                       const std::string& host_name, bool saved = false);
+
+// For stored YAML that does not parse: releases up to 0.6.0 accepted, and stored, text that is
+// indented with tabs. A tab advances to the next multiple of eight columns.
+std::string with_expanded_tabs(const std::string& stored);
 
 }  // namespace gatehouse::agent

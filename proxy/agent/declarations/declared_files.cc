@@ -6,7 +6,6 @@
 #include <system_error>
 #include <utility>
 
-#include "common/base/trim.h"
 #include "common/config/config.h"
 #include "common/tls/context.h"
 #include "proxy/dns/name.h"
@@ -54,13 +53,8 @@ bool has_headers(const DeclaredFile::Entry& entry) {
                              [](const CheckOptions& check) { return !check.headers.empty(); });
 }
 
-// A command that fails leaves its redirected output empty, or with only its heading. An empty list
-// is deliberate, and the proxy's own file need not declare anything.
-bool looks_truncated(const std::string& text, const DeclaredFile& content, bool has_options,
-                     bool had_entries) {
-  if (trim(text).empty()) return had_entries || !has_options;
-  return had_entries && !has_options && content.entries.empty() && content.templates.empty() &&
-         content.mistakes.empty() && text.find("[]") == std::string::npos;
+bool has_entries(const DeclaredFile& file) {
+  return !file.entries.empty() || !file.templates.empty();
 }
 
 // Of all files together: their services, and what two of them have in common.
@@ -250,7 +244,7 @@ void DeclaredFiles::look() {
 }
 
 void DeclaredFiles::read(const std::string& path, File& file) {
-  const bool first = file.content.entries.empty() && file.content.templates.empty();
+  const bool first = !has_entries(file.content);
   file.read = file.seen;
   const bool has_options = path == sources_.config_file;
   const Result<env::WholeFile> bytes = env::read_whole_file(path, config::kMaxConfigFileBytes);
@@ -263,18 +257,15 @@ void DeclaredFiles::read(const std::string& path, File& file) {
   } else {
     content.mistakes.push_back(found.status().message());
   }
+  if (content.looks_truncated && content.mistakes.empty() &&
+      (!first || has_entries(last_valid(path)))) {
+    content.mistakes.push_back(path + " is empty; to declare nothing, write \"services: []\"");
+  }
   for (const std::string& mistake : content.mistakes) {
     LOG_ERROR(logger_,
               first ? "ignoring an invalid service entry"
                     : "a changed services file is invalid; keeping its previous declarations",
               {"error", mistake});
-  }
-  file.warning.clear();
-  if (bytes.ok() && looks_truncated(bytes->bytes, content, has_options, /*had_entries=*/!first)) {
-    file.warning =
-        path + " is empty, so any services and templates that it declared are removed; " +
-        "write generated files under another name, and rename them when they are complete";
-    LOG_WARN(logger_, "a services file is empty", {"warning", file.warning});
   }
   if (!has_options && content.mistakes.empty()) {
     if (std::ranges::any_of(content.entries, has_headers)) {
@@ -294,16 +285,23 @@ void DeclaredFiles::read(const std::string& path, File& file) {
 }
 
 DeclaredFile DeclaredFiles::last_valid(const std::string& path) const {
-  const std::optional<env::WholeFile> copy = last_valid_.find(path);
+  std::optional<env::WholeFile> copy = last_valid_.find(path);
   if (!copy) return {};
-  Result<DeclaredFile> saved =
-      parse_declarations(path, *copy, sources_.host_name, /*has_options=*/false, sources_.dry_run);
+  const auto parse = [&] {
+    return parse_declarations(path, *copy, sources_.host_name, /*has_options=*/false,
+                              sources_.dry_run);
+  };
+  Result<DeclaredFile> saved = parse();
+  if (!saved.ok()) {
+    copy->bytes = with_expanded_tabs(copy->bytes);
+    saved = parse();
+  }
   return saved.ok() ? *std::move(saved) : DeclaredFile();
 }
 
 void DeclaredFiles::add_last_valid(const std::string& path, DeclaredFile& content) const {
   const DeclaredFile saved = last_valid(path);
-  if (saved.entries.empty() && saved.templates.empty()) return;
+  if (!has_entries(saved)) return;
   Union valid;
   valid.add(content);
   for (const DeclaredFile::Entry& entry : saved.entries) {
@@ -323,7 +321,6 @@ void DeclaredFiles::report() {
     for (const auto& [path, file] : files_) {
       if ((path == sources_.config_file) != has_options) continue;
       all.add(file.content);
-      if (!file.warning.empty()) all.declared.warnings.push_back(file.warning);
       for (const std::string& mistake : file.content.mistakes)
         all.declared.rejected.push_back(mistake);
     }

@@ -4,6 +4,8 @@
 // What cannot be read is not empty. A file with a mistake changes nothing, and neither does a
 // directory that cannot be listed. At the start, the valid entries of such a file apply, together
 // with the others that it had when it was last valid (last_valid.h). Each mistake is logged.
+// A blank file is such a mistake, and so is one that had entries and now looks truncated. Only an
+// empty list, or deleting the file, removes all of its entries.
 //
 // Thread: that of the executor, which waits for the disk.
 #pragma once
@@ -51,7 +53,6 @@ struct Declared {
   Drains drained;
   uint64_t resumes = 0;               // requests so far; each has the records verified
   std::vector<std::string> rejected;  // errors, each with its file and line
-  std::vector<std::string> warnings;
 
   friend bool operator==(const Declared&, const Declared&) = default;
 };
@@ -87,7 +88,6 @@ class DeclaredFiles {
     FileState read;
     DeclaredFile content;
     bool missing = false;  // at the last scan
-    std::string warning;
   };
 
   bool is_current() const;

@@ -231,6 +231,20 @@ TEST(CheckDeclaration, ErrorsNameTheField) {
   }
 }
 
+TEST_F(DeclarationTest, WhatIsRefusedWhenPostedStillLoadsIfItWasSaved) {
+  for (const auto& [text, error] : std::vector<std::pair<std::string, std::string>>{
+           {R"({"name": "a", "port": 1, "keep_if_lost": "bad"})", "keep-if-lost: invalid value"},
+           {"{name: a, port: 1, remove_after: 5}", "remove-after: invalid value"},
+           {"{name: a, port: 1}\n---\n{name: b}", "more than one document"},
+           {"name: a\nport: 1\ncheck:\n\trise: 2\n", "line 4 is indented with tabs"},
+       }) {
+    EXPECT_THAT(parse_declaration("F", text, "h").status().message(), ::testing::HasSubstr(error));
+    const Result<Declaration> saved = parse_declaration("F", text, "h", /*saved=*/true);
+    ASSERT_TRUE(saved.ok()) << saved.status().message();
+    EXPECT_EQ(*saved, *parse_declaration("F", "{name: a, port: 1}", "h"));
+  }
+}
+
 TEST_F(DeclarationTest, AnInvalidCheckRejectsOnlyItsService) {
   read("services:\n- {name: a, checks: [{port: 1}, {prot: 2}]}\n- {name: b, checks: [{port: 1}]}");
   EXPECT_THAT(mistakes_, ElementsAre("F:2: services[0].checks[1].prot: unknown key"));

@@ -120,7 +120,7 @@ TEST_F(DeclaredFilesTest, MayBeJsonWithSurrogatePairs) {
 }
 
 TEST_F(DeclaredFilesTest, ComeAndGo) {
-  write("proxy.yaml", "");  // an unreadable file would be reported as rejected
+  write("proxy.yaml", "{}");  // an unreadable file would be reported as rejected
   std::filesystem::remove(directory_ / "services.d");
   start();
   EXPECT_EQ(changes_, 0);
@@ -136,6 +136,44 @@ TEST_F(DeclaredFilesTest, ComeAndGo) {
   std::filesystem::remove(directory_ / "services.d/a.yaml");
   look(1);
   EXPECT_THAT(names_, IsEmpty());
+}
+
+TEST_F(DeclaredFilesTest, StayWhenAFailedCommandEmptiesTheirFile) {
+  write("proxy.yaml", "endpoints: a:1\nservices: [{name: own, port: 1}]\n");
+  write("services.d/a.yaml", "services: [{name: a, port: 1}]\n");
+  write("services.d/example.yaml", "# services: [{name: example, port: 1}]\n");
+  start();
+  for (const char* rest : {"", "\n", "# generated, not []\n", "# generated\nservices:\n"}) {
+    write("proxy.yaml", rest);
+    write("services.d/a.yaml", rest);
+    look(2);
+    EXPECT_THAT(names_, ElementsAre("own", "a")) << rest;
+  }
+  EXPECT_EQ(log_.count("a.yaml is empty"), 4U);
+  EXPECT_EQ(log_.count("example.yaml"), 0U);
+  write("proxy.yaml", "endpoints: a:1\n");
+  look(2);
+  EXPECT_THAT(names_, ElementsAre("a"));
+  for (const char* rest : {"", "services:\n"}) {
+    write("services.d/a.yaml", rest);
+    names_.clear();
+    start();
+    EXPECT_THAT(names_, ElementsAre("a")) << "after a restart";
+  }
+  write("services.d/a.yaml", "services: []\n");
+  look(2);
+  EXPECT_THAT(names_, IsEmpty());
+}
+
+TEST_F(DeclaredFilesTest, StayIfTheirSavedCopyIsIndentedWithTabs) {
+  const std::string text = "services:\n\t- {name: a, port: 1}\n";
+  write("services.d/a.yaml", text);
+  ASSERT_TRUE(LastValid((directory_ / "copies").string())
+                  .save((directory_ / "services.d/a.yaml").string(), {text, false})
+                  .ok());
+  start();
+  EXPECT_THAT(names_, ElementsAre("a"));
+  EXPECT_EQ(log_.count("line 2 is indented with tabs"), 1U);
 }
 
 TEST_F(DeclaredFilesTest, WithAMistakeChangeNothing) {
