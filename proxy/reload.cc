@@ -10,6 +10,26 @@ namespace {
 
 using Effective = std::vector<std::pair<std::string, std::string>>;
 
+// By route; "" is for the requests that no route takes.
+std::map<std::string, Destination> destinations_of(const Options& options) {
+  std::map<std::string, Destination> destinations = {{"", options}};
+  for (const Options::Route& route : options.routes) destinations.emplace(route.name, route);
+  return destinations;
+}
+
+std::string option_name(const std::string& route, const std::string& option) {
+  return route.empty() ? option : "routes." + route + "." + option;
+}
+
+// Credentials must not reach a cluster for which they are not meant.
+bool is_same_cluster(const Destination& running, const Destination& wanted) {
+  return running.discovery_srv == wanted.discovery_srv &&
+         running.discovery_srv_name == wanted.discovery_srv_name &&
+         (running.endpoints == wanted.endpoints ||
+          std::ranges::find_first_of(running.endpoints, wanted.endpoints) !=
+              running.endpoints.end());
+}
+
 bool has(const Effective& effective, const std::string& name) {
   return std::any_of(effective.begin(), effective.end(),
                      [&](const auto& each) { return each.first == name; });
@@ -34,6 +54,7 @@ Reload::Reload(env::Executor& executor, const Options& options, Hooks hooks, log
       hooks_(std::move(hooks)),
       logger_(std::move(logger)),
       effective_(options.effective),
+      running_(destinations_of(options)),
       seen_(file_state(file_)),
       timer_(executor, [this] { look(); }) {
   if (!file_.empty()) timer_.arm(kLookMs);
@@ -48,12 +69,14 @@ void Reload::now() {
   const ParsedOptions parsed = hooks_.parse();
   if (const auto* exit = std::get_if<config::Exit>(&parsed)) {
     for (const std::string& warning : exit->warnings) LOG_WARN(logger_, warning);
-    const std::string message = exit->text.substr(0, exit->text.find('\n'));
-    LOG_ERROR(logger_, "the changed configuration has a mistake; the running one stays",
-              {"file", file_}, {"error", message});
-    return;
+    return refuse(exit->text.substr(0, exit->text.find('\n')));
   }
   apply(std::get<Options>(parsed));
+}
+
+void Reload::refuse(const std::string& error) const {
+  LOG_ERROR(logger_, "the changed configuration has a mistake; the running one stays",
+            {"file", file_}, {"error", error});
 }
 
 // By its looks, each second.
@@ -65,7 +88,14 @@ void Reload::look() {
 }
 
 void Reload::apply(const Options& options) {
-  for (const std::string& warning : options.ignored_settings) LOG_WARN(logger_, warning);
+  const std::map<std::string, Destination> wanted = destinations_of(options);
+  for (const auto& [route, running] : running_) {
+    const auto found = wanted.find(route);
+    if (found == wanted.end() || !running.endpoints_given || found->second.endpoints_given)
+      continue;
+    return refuse(option_name(route, "endpoints") +
+                  " is not set; restore it, or restart the proxy to do without it");
+  }
   const Effective before = std::exchange(effective_, options.effective);
   std::vector<std::string> changed = difference(before, effective_);
   const auto take = [&](const std::string& name) { return std::erase(changed, name) > 0; };
@@ -74,11 +104,9 @@ void Reload::apply(const Options& options) {
     logger_.set_level(options.log.level);
     LOG_WARN(logger_, "changed the log level", {"log-level", log::level_name(options.log.level)});
   }
-  if (take("endpoints")) set_endpoints("", options);
-  for (const Options::Route& route : options.routes) {
-    const std::string name = "routes." + route.name + ".endpoints";
+  for (const auto& [route, destination] : wanted) {
     // A new route waits as a whole.
-    if (has(before, name) && take(name)) set_endpoints(route.name, route);
+    if (running_.contains(route)) change_route(route, destination, changed);
   }
   if (!changed.empty()) {
     LOG_WARN(logger_, "these options take effect at the next start", {"file", file_},
@@ -86,14 +114,35 @@ void Reload::apply(const Options& options) {
   }
 }
 
-void Reload::set_endpoints(const std::string& route, const Destination& destination) {
-  const Status status = hooks_.set_endpoints(route, destination);
+void Reload::change_route(const std::string& route, const Destination& wanted,
+                          std::vector<std::string>& changed) {
+  Destination& running = running_.at(route);
+  // Options::effective masks these, so it does not show whether they have changed.
+  for (const char* option : {"user", "password"}) std::erase(changed, option_name(route, option));
+  if (running.user != wanted.user || running.password != wanted.password) {
+    if (running.user.empty() || wanted.user.empty() || !is_same_cluster(running, wanted)) {
+      changed.push_back(option_name(route, "user"));
+    } else {
+      hooks_.set_account(route, wanted);
+      running.user = wanted.user;
+      running.password = wanted.password;
+      LOG_INFO(logger_, "changed the user and password", {"route", route}, {"user", wanted.user});
+    }
+  }
+  std::erase(changed, option_name(route, "endpoints"));
+  if (running.endpoints != wanted.endpoints) set_endpoints(route, wanted);
+}
+
+void Reload::set_endpoints(const std::string& route, const Destination& wanted) {
+  const Status status = hooks_.set_endpoints(route, wanted);
   if (status.ok()) {
-    LOG_INFO(logger_, "changed the endpoints", {"route", route},
-             {"endpoints", destination.endpoints});
+    Destination& running = running_.at(route);
+    running.endpoints = wanted.endpoints;
+    running.endpoints_given = wanted.endpoints_given;
+    LOG_INFO(logger_, "changed the endpoints", {"route", route}, {"endpoints", wanted.endpoints});
   } else {
     LOG_ERROR(logger_, "the endpoints cannot change while the proxy runs", {"route", route},
-              {"endpoints", destination.endpoints}, {"error", status.message()});
+              {"endpoints", wanted.endpoints}, {"error", status.message()});
   }
 }
 

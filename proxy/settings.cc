@@ -287,6 +287,13 @@ Result<Routes> load_routes(const Options& options, Process& process, env::FileSy
   return routes;
 }
 
+void change_account(const Routes& routes, const std::string& name, const Destination& destination) {
+  for (const auto& route : routes) {
+    if (route->name != name || !route->account) continue;
+    route->account->change(destination.user, destination.password);
+  }
+}
+
 Status check_new_endpoints(const Destination& destination, const Shared& shared) {
   if (!destination.discovery_srv.empty()) {
     return Status(StatusCode::kFailedPrecondition, "--discovery-srv names the members");
@@ -297,9 +304,15 @@ Status check_new_endpoints(const Destination& destination, const Shared& shared)
   // The new endpoints may be another cluster, which must not get the credentials of the old one.
   if ((shared.voucher && shared.voucher->key_file() != destination.user_token_key) ||
       (shared.account && (shared.account->name() != destination.user ||
-                          shared.account->password() != destination.password))) {
+                          shared.account->credentials().password != destination.password))) {
     return Status(StatusCode::kFailedPrecondition,
                   "--user or --user-token-key differs for the new endpoints: restart the proxy");
+  }
+  // Nor may it get keys outside the namespace, or clear text, that the file means for it.
+  if (shared.options.key_namespace != destination.key_namespace ||
+      shared.options.tls_unless_stated != destination.tls_unless_stated) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "--namespace or the use of TLS differs for the new endpoints: restart the proxy");
   }
   if (want_tls(destination.endpoints) && shared.member_tls == nullptr) {
     return Status(StatusCode::kFailedPrecondition,

@@ -35,6 +35,9 @@ Result<std::unique_ptr<tls::ReloadingContext>> load_client_tls(const Options& op
 // `files` holds --mirror-dir and outlives the routes.
 Result<Routes> load_routes(const Options& options, Process& process, env::FileSystem& files);
 
+// Gives the route with this name, if it has an account, the destination's user and password.
+void change_account(const Routes& routes, const std::string& name, const Destination& destination);
+
 // Whether other endpoints may take the place of the present ones while the proxy runs.
 Status check_new_endpoints(const Destination& destination, const Shared& shared);
 

@@ -6,23 +6,41 @@
 // Thread: any; one for all loops.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "common/base/mutex.h"
+#include "common/base/result.h"
 #include "common/rpc/client.h"
 
 namespace gatehouse::upstream {
 
 class Account {
  public:
-  Account(std::string name, std::string password)
-      : name_(std::move(name)), password_(std::move(password)) {}
+  struct Credentials {
+    std::string name;
+    std::string password;
+    uint64_t generation = 0;  // the number of changes so far
+  };
 
-  const std::string& name() const { return name_; }
-  const std::string& password() const { return password_; }
+  Account(std::string name, std::string password)
+      : credentials_{std::move(name), std::move(password)} {}
+
+  Credentials credentials() const {
+    const MutexLock lock(mutex_);
+    return credentials_;
+  }
+  std::string name() const { return credentials().name; }
+  uint64_t generation() const {
+    const MutexLock lock(mutex_);
+    return credentials_.generation;
+  }
+  // The token stays in use until the members accept the new credentials, so a typo in them does not
+  // interrupt the proxy's calls.
+  void change(std::string name, std::string password);
 
   std::string token() const {
     const MutexLock lock(mutex_);
@@ -36,11 +54,15 @@ class Account {
     const MutexLock lock(mutex_);
     token_ = std::move(token);
   }
-  // Records a member's verdict on the name and password: its error, or nothing if it has none.
-  void on_verdict(std::string refusal) {
+  // Whether there is a token, and it was issued for the current credentials.
+  bool has_current_token() const {
     const MutexLock lock(mutex_);
-    refusal_ = std::move(refusal);
+    return !token_.empty() && token_generation_ == credentials_.generation;
   }
+  // Records a member's verdict on the credentials of that generation: a token, which is empty if
+  // authentication is disabled, or a refusal. Returns false, and records nothing, if they have
+  // changed since.
+  bool on_verdict(uint64_t generation, const Result<std::string>& token);
   // Whether there has been a verdict, and the last one was no refusal.
   bool verified() const {
     const MutexLock lock(mutex_);
@@ -61,10 +83,10 @@ class Account {
   }
 
  private:
-  const std::string name_;
-  const std::string password_;
   mutable Mutex mutex_;
+  Credentials credentials_ GUARDED_BY(mutex_);
   std::string token_ GUARDED_BY(mutex_);
+  uint64_t token_generation_ GUARDED_BY(mutex_) = 0;
   std::optional<std::string> refusal_ GUARDED_BY(mutex_);
 };
 

@@ -16,7 +16,7 @@ bool SignIn::is_temporary(const Status& refusal) {
 
 bool SignIn::wait(etcd::Login::Waiter& waiter) {
   if (!in_flight()) {
-    if (upstream_.executor().now_ms() < paused_until_ms_) return false;
+    if (must_wait(paused_until_ms_)) return false;
     ask();
   }
   waiter.wait(login_);
@@ -24,35 +24,44 @@ bool SignIn::wait(etcd::Login::Waiter& waiter) {
 }
 
 void SignIn::refresh() {
-  if (!in_flight() && upstream_.executor().now_ms() >= refresh_from_ms_) ask();
+  if (!in_flight() && !must_wait(refresh_from_ms_)) ask();
+}
+
+bool SignIn::must_wait(uint64_t until_ms) const {
+  return upstream_.executor().now_ms() < until_ms && generation_ == account_.generation();
 }
 
 void SignIn::ask() {
+  const Account::Credentials credentials = account_.credentials();
+  generation_ = credentials.generation;
+  paused_until_ms_ = 0;
   refresh_from_ms_ = upstream_.executor().now_ms() + kPauseMs;
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + kTimeoutMs;
   Target target(upstream_, {.repeat = Repeat::kUntilAnswered});
   login_ = std::make_shared<etcd::Login>(
-      target, options, account_.name(), account_.password(),
-      [this](Result<std::string>& token, rpc::Executed executed) { on_login(token, executed); });
+      target, options, credentials.name, credentials.password,
+      [this, name = credentials.name](Result<std::string>& token, rpc::Executed executed) {
+        on_login(name, token, executed);
+      });
 }
 
-void SignIn::on_login(Result<std::string>& token, rpc::Executed executed) {
+void SignIn::on_login(const std::string& name, Result<std::string>& token, rpc::Executed executed) {
   authentication_off_ = token.ok() && token->empty();
-  if (!token.ok()) {
-    if (executed == rpc::Executed::kYes && !is_temporary(token.status())) {
-      paused_until_ms_ = upstream_.executor().now_ms() + kPauseMs;
-      account_.on_verdict(token.status().message());
-    }
-    LOG_WARN_LIMITED(upstream_.logger(), "the members do not let the proxy sign in",
-                     {"user", account_.name()}, {"error", token.status().message()});
+  const bool had_token = account_.has_current_token();
+  const bool is_verdict =
+      token.ok() || (executed == rpc::Executed::kYes && !is_temporary(token.status()));
+  if (is_verdict && !account_.on_verdict(generation_, token)) {
+    token = unavailable("the proxy's user or password has changed");
     return;
   }
-  if (!authentication_off_ && account_.token().empty()) {
-    LOG_INFO(upstream_.logger(), "signed in to the cluster", {"user", account_.name()});
+  if (!token.ok()) {
+    if (is_verdict) paused_until_ms_ = upstream_.executor().now_ms() + kPauseMs;
+    LOG_WARN_LIMITED(upstream_.logger(), "the members do not let the proxy sign in", {"user", name},
+                     {"error", token.status().message()});
+  } else if (!authentication_off_ && !had_token) {
+    LOG_INFO(upstream_.logger(), "signed in to the cluster", {"user", name});
   }
-  account_.on_verdict("");
-  account_.set_token(*token);
 }
 
 }  // namespace gatehouse::upstream

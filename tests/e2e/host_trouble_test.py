@@ -241,18 +241,45 @@ class OneHost(TroubleCase):
         self.assertEqual(self.service(host, "drain", "web", "--min-healthy=200")[0], 0)
         self.assertEqual(self.admin("get /skydns/local/cluster/web/a"), "")
 
-    def test_an_emptied_file_is_reported(self):
+    def test_an_emptied_file_is_reported_and_removes_nothing(self):
         directory = self.scratch()
         host = self.proxy([self.member], f"--services-dir={directory}")
         for rest in ("", "# generated\nservices:\n"):
             (directory / "web.yaml").write_text(json.dumps({"services": unchecked("web", instance="a")}))
             self.expect(web="healthy")
+            wait_for(lambda: self.service(host, "list")[2] == "", "the file to be valid")
             (directory / "web.yaml").write_text(rest)
-            self.expect()
-            for text in (self.service(host, "list")[2], host.log()):
-                self.assertIn("web.yaml is empty", text)
+            wait_for(lambda: "web.yaml is empty" in self.service(host, "list")[2], "the error")
+            self.assertIn("web.yaml is empty", host.log())
+            self.assertIn("web", self.service(host, "list")[1])
+            self.expect(web="healthy")
         (directory / "web.yaml").write_text("services: []")
-        wait_for(lambda: self.service(host, "list")[2] == "", "the warning to end")
+        self.expect()
+        wait_for(lambda: self.service(host, "list")[2] == "", "the error to end")
+
+    def test_services_stay_registered_while_the_proxys_account_is_replaced(self):
+        self.enable_auth()
+        file, record = self.scratch() / "proxy.yaml", "get /skydns/local/cluster/{}/a -w json"
+
+        def configure(user, password, *names):
+            file.write_text(json.dumps({"user": user, "password": password, "services": unchecked(*names, instance="a")}))
+        configure("host", "pw", "web")
+        host = self.proxy([self.member], f"--config-file={file}")
+        self.expect(web="healthy")
+        before = json.loads(self.admin(record.format("web")))["kvs"]
+        for line in ("user add second:pw", "user grant-role second host"):
+            self.admin(line)
+        configure("second", "pw", "web")
+        wait_for(lambda: any("signed in" in line and '"second"' in line for line in host.log().splitlines()), "the new user's login")
+        self.admin("user delete host")
+        configure("second", "pw", "web", "db")
+        self.expect(web="healthy", db="healthy")
+
+        status, _ = self.fetch(self.member_port, "/v3/auth/user/changepw", "-u", "root:pw", "-d", '{"name": "second", "password": "new"}')
+        self.assertEqual(status, 200)
+        configure("second", "new", "web", "db", "api")
+        self.expect(web="healthy", db="healthy", api="healthy")
+        self.assertEqual(json.loads(self.admin(record.format("web")))["kvs"], before)
 
     def test_the_guard_leaves_no_drain_that_the_members_have_not_confirmed(self):
         link = self.enterContext(Relay(self.member))

@@ -37,6 +37,7 @@ class ReloadTest : public ::testing::Test {
   // What the file means, were it parsed now.
   void set(const std::string& endpoint, const std::string& level, const std::string& drain) {
     now_.endpoints = {endpoint};
+    now_.endpoints_given = true;
     now_.log.level = *log::parse_level(level);
     now_.effective = {{"endpoints", endpoint}, {"log-level", level}, {"drain-timeout", drain}};
     // Another size each time: the clock of files may be coarse.
@@ -52,6 +53,7 @@ class ReloadTest : public ::testing::Test {
       Options::Route& route = now_.routes.emplace_back();
       route.name = name;
       route.endpoints = {endpoint};
+      route.endpoints_given = true;
       now_.effective.emplace_back("routes." + name + ".hosts", host);
       now_.effective.emplace_back("routes." + name + ".endpoints", endpoint);
     }
@@ -68,6 +70,9 @@ class ReloadTest : public ::testing::Test {
                                     const std::string whose = route.empty() ? "" : route + " ";
                                     endpoints_.push_back(whose + to.endpoints.front());
                                     return refusal_;
+                                  },
+                                  [this](const std::string& route, const Destination& to) {
+                                    accounts_.push_back(route + " " + to.user + ":" + to.password);
                                   }},
                     capture_.logger());
   }
@@ -80,6 +85,7 @@ class ReloadTest : public ::testing::Test {
   std::optional<config::Exit> mistake_;
   Status refusal_;
   std::vector<std::string> endpoints_;
+  std::vector<std::string> accounts_;
   std::optional<Reload> reload_;
 };
 
@@ -147,6 +153,57 @@ TEST_F(ReloadTest, ARouteMovesAloneAndOthersComeAndGoAtTheNextStart) {
                            "\"routes.blue.hosts\",\"routes.red.hosts\","
                            "\"routes.red.endpoints\"]"),
             1U);
+}
+
+TEST_F(ReloadTest, EndpointsDoNotFallBackToTheirDefault) {
+  set_route("blue", "b:1", "blue");
+  start();
+  set("127.0.0.1:2379", "error", "10s");
+  now_.endpoints_given = false;
+  reload_->now();
+  EXPECT_EQ(capture_.count("\"error\":\"endpoints is not set"), 1U);
+  EXPECT_EQ(capture_.logger().level(), log::Level::kInfo);
+  set("a:1", "info", "10s");
+  set_route("blue", "a:1", "blue");
+  now_.routes[0].endpoints_given = false;
+  reload_->now();
+  EXPECT_EQ(capture_.count("routes.blue.endpoints is not set"), 1U);
+  EXPECT_THAT(endpoints_, IsEmpty());
+}
+
+TEST_F(ReloadTest, AUserAndPasswordApply) {
+  set_route("blue", "b:1", "blue");
+  now_.user = now_.routes[0].user = "proxy";
+  start();
+  now_.password = "secret";
+  reload_->now();
+  now_.routes[0].user = "other";
+  now_.routes[0].endpoints.emplace_back("b:2");
+  reload_->now();
+  reload_->now();
+  EXPECT_THAT(accounts_, ElementsAre(" proxy:secret", "blue other:"));
+  EXPECT_THAT(endpoints_, ElementsAre("blue b:1"));
+  EXPECT_EQ(capture_.count("secret") + capture_.count("take effect at the next start"), 0U);
+}
+
+TEST_F(ReloadTest, CredentialsForOtherEndpointsAreNotSentToTheRunningOnes) {
+  now_.user = "proxy";
+  start();
+  refusal_ = unavailable("the user differs");
+  set("b:1", "info", "10s");
+  now_.password = "of b";
+  reload_->now();
+  reload_->now();
+  EXPECT_THAT(accounts_, IsEmpty());
+  EXPECT_EQ(capture_.count("\"options\":[\"user\"]"), 2U);
+}
+
+TEST_F(ReloadTest, AFirstUserWaitsForTheNextStart) {
+  start();
+  now_.user = "proxy";
+  reload_->now();
+  EXPECT_THAT(accounts_, IsEmpty());
+  EXPECT_EQ(capture_.count("\"options\":[\"user\"]"), 1U);
 }
 
 TEST_F(ReloadTest, AFileThatIsAwayIsWaitedFor) {

@@ -154,6 +154,36 @@ TEST_F(AccountTest, AWrongPasswordIsNotTriedAllTheTime) {
   EXPECT_EQ(read(kOwn), "");
 }
 
+TEST_F(AccountTest, ANewPasswordIsTriedAtOnce) {
+  password_ = "another";
+  EXPECT_NE(read(kOwn), "");
+  account_.change("proxy", "another");
+  EXPECT_EQ(read(kOwn), "");
+  EXPECT_TRUE(account_.verified());
+}
+
+TEST_F(AccountTest, TheTokenStaysUntilNewCredentialsAreAccepted) {
+  EXPECT_EQ(read(kOwn), "");
+  account_.change("proxy", "a typo");
+  EXPECT_FALSE(member_.upstream->check_account());
+  EXPECT_EQ(read(kOwn), "");
+  EXPECT_NE(account_.refusal(), "");
+  EXPECT_EQ(account_.token(), "token.1");
+  account_.change("proxy", "secret");
+  EXPECT_FALSE(member_.upstream->check_account());
+  member_.rig.sim.run_until_idle();
+  EXPECT_EQ(account_.token(), "token.3");
+}
+
+TEST_F(AccountTest, AVerdictOnFormerCredentialsIsDiscarded) {
+  password_ = "another";
+  while_signing_in_ = [this] { account_.change("proxy", "another"); };
+  EXPECT_EQ(read(kOwn), "cannot sign in: the proxy's user or password has changed");
+  EXPECT_EQ(account_.refusal(), "");
+  while_signing_in_ = nullptr;
+  EXPECT_EQ(read(kOwn), "");
+}
+
 TEST_F(AccountTest, WithoutAuthenticationThereIsNoToken) {
   auth_ = false;
   EXPECT_EQ(read(kOwn), "");
