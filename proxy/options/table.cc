@@ -162,7 +162,8 @@ OptionList client_tls() {
       {"trusted-ca-file", Type::kString, "", group,
        "CA bundle for verifying clients; setting it makes client certificates mandatory"},
       {"client-cert-auth", Type::kBool, "false", group,
-       "require client certificates; implied by --trusted-ca-file"},
+       "require client certificates; implied by --trusted-ca-file. Set it to false to let a proxy "
+       "with --cert serve other hosts without them"},
       {"client-crl-file", Type::kString, "", group,
        "certificate revocation list (CRL) for client certificates"},
       {.name = "user-token-key",

@@ -30,6 +30,7 @@ Options Translator::run() {
   for (size_t i = 0; i < settings_.items().size(); ++i) {
     route(settings_.items()[i], "routes[" + std::to_string(i) + "]");
   }
+  refuse_open_certificate();
   request_size();
   process();
   return std::move(options_);
@@ -78,6 +79,26 @@ void Translator::client_tls() {
     wrong("trusted-ca-file",
           "--trusted-ca-file needs --cert-file and --key-file, or --auto-tls: client "
           "certificates require TLS");
+  }
+}
+
+void Translator::refuse_open_certificate() {
+  if (!settings_.string("trusted-ca-file").empty() || settings_.is_set("client-cert-auth")) return;
+  const auto check = [this](const Destination& destination,
+                            const std::vector<net::Address>& listeners) {
+    const auto open = std::ranges::find_if(listeners, [](const net::Address& address) {
+      return address.kind == net::Address::Kind::kTcp && !net::is_loopback(address.host);
+    });
+    if (destination.member_tls.cert_file.empty() || open == listeners.end()) return;
+    wrong("listen-addr", "anyone who can reach " + open->to_string() +
+                             " would use the members with the proxy's --cert. Listen on loopback, "
+                             "or set --trusted-ca-file. If the cluster's users protect it, set "
+                             "--client-cert-auth=false");
+  };
+  check(options_, options_.listen_addresses);
+  for (const Options::Route& each : options_.routes) {
+    check(each, each.listen_addresses);
+    if (!each.hosts.empty()) check(each, options_.listen_addresses);
   }
 }
 

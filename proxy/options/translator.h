@@ -70,6 +70,8 @@ class Translator {
   // After names().
   void services();
   // Unless it is set, the limit of requests follows the largest --max-send-bytes.
+  // A cluster may rely on client certificates alone, as kubeadm's does.
+  void refuse_open_certificate();
   void request_size();
   void process();
   // Lists the effective settings. For a route, those are its own and its endpoints.

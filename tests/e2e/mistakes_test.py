@@ -90,6 +90,7 @@ class Flags(support.Case):
                 (support.PROXY, "--audit-log=false", "--audit-log is not a switch"),
                 (support.PROXY, "--namespace=${TEAM}", "variables are not expanded"),
                 (support.PROXY, "--endpoints=http://a:1 --cacert=ca.crt", "http://a:1 would be reached without TLS"),
+                (support.PROXY, "--cert=a.crt --key=a.key --listen-addr=0.0.0.0:23790", "anyone who can reach 0.0.0.0:23790"),
                 (member_program(), "--client-cert-auth", "--client-cert-auth needs an https:// URL"),
                 (member_program(), "--trusted-ca-file=ca.crt", "--trusted-ca-file needs an https:// URL"),
                 (member_program(), "--peer-client-cert-auth", "--peer-client-cert-auth needs an https:// URL"),
