@@ -430,7 +430,7 @@ class Loader {
           warn((*given)->place + " " + doubt);
         }
       }
-      // An empty flag overrides the other sources, and an item's empty text overrides the program's.
+      // An empty flag overrides the other sources, and an item's empty text overrides the program.
       const Value empty = std::string();
       const bool overrides = source == Source::kFlag || (inherited && *inherited != empty);
       if ((*given)->value == empty && !overrides) refuse_empty(i, (*given)->place);

@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import http.server
 import json
+import os
 import socket
 import sys
 import threading
@@ -256,6 +257,16 @@ class OneHost(TroubleCase):
         (directory / "web.yaml").write_text("services: []")
         self.expect()
         wait_for(lambda: self.service(host, "list")[2] == "", "the error to end")
+
+    def test_the_tabs_of_a_script_reach_the_shell(self):
+        if os.geteuid() != 0:
+            self.skipTest("only root may declare commands")
+        file = self.scratch() / "proxy.yaml"
+        script = "".join(f"      {line}\n" for line in ("cat <<-EOF", "\ttext", "\tEOF", "exit 1"))
+        file.write_text(f"services:\n- name: web\n  check:\n    exec:\n    - sh\n    - -c\n    - |\n{script}")
+        file.chmod(0o644)
+        host = self.proxy([self.member], f"--config-file={file}")
+        wait_for(lambda: "exit code 1: text" in self.service(host, "list")[1], "the check to fail")
 
     def test_services_stay_registered_while_the_proxys_account_is_replaced(self):
         self.enable_auth()
