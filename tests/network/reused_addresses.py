@@ -99,7 +99,7 @@ def certificate_identifies_the_last_address(site):
 
     flags = f"--endpoints=https://{host.name}:2479", f"--cacert={authority.ca}", f"--cert={authority.cert}", f"--key={authority.key}"
     with serving("own", "first"):
-        proxy = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
+        proxy = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379", "--client-cert-auth=false",
                             "--advertise-client-url=", f"--data-dir={site.lan.directory}/proxy", *flags)
         watch = site.launch("watch", client, site.product.tool, *flags, "watch", "cluster", "--rev=1")
         yield "the cluster forms", eventually(lambda: all(seen("first"))), True
