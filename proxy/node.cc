@@ -41,7 +41,14 @@ class Node::Routers {
 
   // Takes effect in a later turn of the first loop, and then for all loops.
   void set_endpoints(size_t route, const std::vector<std::string>& endpoints) {
-    threads_[0].post([this, route, endpoints] { first().set_endpoints(route, endpoints); });
+    threads_[0].post([this, route, endpoints] {
+      first().set_endpoints(route, endpoints);
+      first().members(route).choose_again();
+    });
+  }
+  // Likewise.
+  void choose_again(size_t route) {
+    threads_[0].post([this, route] { first().members(route).choose_again(); });
   }
   // From the first loop's thread: it has what a proxy has only once.
   Router& first() { return *routers_.front(); }
@@ -187,6 +194,10 @@ Status Node::serve() {
   loop_.run();
   if (prepared_.ok()) LOG_INFO(logger_, "stopped gRPC proxy");
   return prepared_;
+}
+
+void Node::choose_clusters_again() {
+  for (size_t route = 0; route < routes_.size(); ++route) routers_->choose_again(route);
 }
 
 Status Node::change_endpoints(const std::string& name, const Destination& destination) {

@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <string>
+#include <variant>
 
 #include "common/base/client_memory.h"
 #include "common/env/disk_file_system.h"
@@ -40,7 +41,10 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);
     if (signal == SIGHUP) {
       log::reopen_files(logger);
-      return reload.now();
+      reload.now();
+      // A file with a mistake may be meant to lead the proxy away from the other cluster.
+      if (std::holds_alternative<Options>(parse())) node.choose_clusters_again();
+      return;
     }
     LOG_INFO(logger, "received signal; shutting down",
              {"signal", signal == SIGTERM ? "terminated" : "interrupt"},

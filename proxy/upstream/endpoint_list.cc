@@ -127,6 +127,21 @@ void EndpointList::set_names(const std::vector<std::string>& names, uint64_t now
   await_first_reports(now_ms);
 }
 
+void EndpointList::choose_again(uint64_t now_ms) {
+  bool has_alternative = false;
+  for (const Name& name : names_) {
+    for (const Row& row : name.rows) {
+      const ReportedHistory& report = row.reported.history;
+      // etcd may hide its leader from the proxy.
+      if (serves(row) && (report.id() == 0 || report.active(now_ms))) return;
+      has_alternative = has_alternative || row.pending || (report.current() && !serves(row));
+    }
+  }
+  if (!has_alternative) return;
+  choice_.forget();
+  await_first_reports(now_ms);
+}
+
 void EndpointList::request_lookup(const std::string& name, Lookup when) {
   if (Name* const found = find_name(name)) found->wanted = std::max(found->wanted, when);
 }

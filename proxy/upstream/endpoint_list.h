@@ -107,6 +107,9 @@ class EndpointList {
 
   // Names that stay keep their endpoints. There is at least one.
   void set_names(const std::vector<std::string>& names, uint64_t now_ms);
+  // Chooses the cluster as at the start. Does nothing while the chosen one serves, or if there is
+  // no other to choose, because SIGHUP is also sent routinely.
+  void choose_again(uint64_t now_ms);
   void request_lookup(const std::string& name, Lookup when);
   // After an error, the name keeps its addresses.
   void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);

@@ -38,6 +38,12 @@ bool has_unknown_source(const etcd::History& history) {
          std::ranges::none_of(history.ancestors, &etcd::History::Ancestor::id);
 }
 
+// Members that start on empty directories have the former cluster ID, and accept writes a moment
+// before they have a history ID.
+bool is_founding(const etcd::History& history) {
+  return !history.known() && history.origin == etcd::History::Origin::kFounded;
+}
+
 }  // namespace
 
 std::string ReportedHistory::describe() const { return identity_text(id(), cluster_id_); }
@@ -90,18 +96,29 @@ void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t 
     ++own;
     if (cluster_id_ == 0) cluster_id_ = each.cluster_id();
   }
-  had_majority_ = had_majority_ || 2 * own > std::ssize(endpoints);
+  confirmed_ = confirmed_ || 2 * own > std::ssize(endpoints);
+}
+
+void HistoryChoice::forget() {
+  HistoryChoice fresh;
+  fresh.changes_ = changes_;
+  const bool has_choice = chosen_.known() || (cluster_id_ != 0 && cluster_id_ != kUndecided);
+  fresh.forgotten_ = has_choice ? describe() : forgotten_;
+  *this = std::move(fresh);
 }
 
 bool HistoryChoice::excludes(const ReportedHistory& report) const {
+  if (chosen_.known() && is_founding(report.history())) return true;
   if (report.id() != 0 && id() != 0) return report.id() != id();
   return etcd::histories_differ(report.cluster_id(), cluster_id_);
 }
 
-std::string HistoryChoice::describe() const { return identity_text(chosen_.id, cluster_id_); }
+std::string HistoryChoice::describe() const {
+  return forgotten_.empty() ? identity_text(chosen_.id, cluster_id_) : forgotten_;
+}
 
 bool HistoryChoice::is_own(const ReportedHistory& report) const {
-  if (report.disowned()) return false;
+  if (report.disowned() || (chosen_.known() && is_founding(report.history()))) return false;
   if (report.id() != 0 && chosen_.known()) return report.id() == chosen_.id;
   return cluster_id_ != 0 && report.cluster_id() == cluster_id_;
 }
@@ -118,25 +135,28 @@ bool HistoryChoice::is_related(const ReportedHistory& candidate) const {
          history.ancestors.front().id == 0 && candidate.cluster_id() == cluster_id_;
 }
 
-bool HistoryChoice::is_replaced_by(const etcd::History& candidate, int64_t votes,
+bool HistoryChoice::is_replaced_by(const ReportedHistory& candidate, int64_t votes,
                                    std::span<const ReportedHistory> endpoints) const {
   if (2 * votes <= std::ssize(endpoints)) return false;
-  // The proxy may have started while only a reused address was answering.
-  const bool guessed = changes_ == 0 && !had_majority_;
-  if (guessed && candidate.origin != etcd::History::Origin::kFounded) return true;
-  // A restore often follows the loss of a host, whose last report then never changes.
-  const bool may_be_restore = has_unknown_source(candidate) && !is_rival(candidate);
-  return std::ranges::none_of(endpoints, [&](const ReportedHistory& each) {
-    // With equal cluster IDs, a member without a history may belong to either side.
-    if (each.id() == 0 && chosen_.known() && candidate.known()) return false;
-    return is_own(each) && (each.current() || !may_be_restore);
-  });
+  const auto any_own = [&](bool (ReportedHistory::*is)() const) {
+    return count_in_history(endpoints, chosen_.id, std::mem_fn(is)) > 0;
+  };
+  // The proxy may have started while only a reused address or an empty founder was answering.
+  if (!confirmed_) {
+    return candidate.history().origin != etcd::History::Origin::kFounded ||
+           any_own(&ReportedHistory::disowned);
+  }
+  // As with etcd, only the cluster ID shows that this is a restore of the same cluster.
+  return has_unknown_source(candidate.history()) && candidate.cluster_id() == cluster_id_ &&
+         !is_rival(candidate.history()) && !any_own(&ReportedHistory::current);
 }
 
 void HistoryChoice::change_to(const etcd::History& history, uint64_t cluster_id, bool first) {
+  const std::string forgotten = std::exchange(forgotten_, {});
   chosen_ = history;
   cluster_id_ = cluster_id;
-  if (!first) ++changes_;
+  if (!first || (!forgotten.empty() && forgotten != describe())) ++changes_;
+  confirmed_ = confirmed_ || !first;
   uses_none_ = false;
   rivals_.clear();
   yield_by_ms_ = UINT64_MAX;
@@ -168,7 +188,7 @@ void HistoryChoice::update_by_cluster_id(std::span<const ReportedHistory> endpoi
       .active = votes(candidate) > 0 && candidate.cluster_id() != cluster_id_,
       .first = cluster_id_ == 0 || cluster_id_ == kUndecided,
       .unrelated = true,
-      .replaces = is_replaced_by(candidate.history(), votes(candidate), endpoints),
+      .replaces = is_replaced_by(candidate, votes(candidate), endpoints),
       .contested = std::ranges::any_of(endpoints, ties),
   };
   const Choice choice = choose(facts);
@@ -219,7 +239,7 @@ ChoiceFacts HistoryChoice::gather(std::span<const ReportedHistory> endpoints,
       .both_lead = both_lead,
       .outvoted_rival = is_rival(candidate.history()) && votes <= own,
       .unrelated = !is_related(candidate),
-      .replaces = is_replaced_by(candidate.history(), votes, endpoints),
+      .replaces = is_replaced_by(candidate, votes, endpoints),
       .contested = std::ranges::any_of(endpoints,
                                        [&](const ReportedHistory& each) {
                                          return each.id() != candidate.id() &&

@@ -2,6 +2,8 @@
 // is forced beside a running majority. Writes to the wrong one are lost, so in doubt the choice
 // does not change, even if calls then fail. docs/design/rules.md has the table.
 //
+// A cluster is left only for its restores and forces; any other needs forget().
+//
 // A member that reports no history, such as etcd, is judged by its cluster ID instead. Pure.
 #pragma once
 
@@ -79,7 +81,7 @@ struct ChoiceFacts {
   // outnumber the endpoints of that one.
   bool outvoted_rival = false;
   bool unrelated = false;     // it has no known ancestry in common with the one in use
-  bool replaces = false;      // most endpoints report it, and the one in use is gone
+  bool replaces = false;      // most endpoints report it, as a restore or against a mere guess
   bool contested = false;     // another history ties with it, or would win after an election
   bool lone_force = false;    // it is newly seen and forced, and most endpoints have not answered
 };
@@ -96,6 +98,8 @@ class HistoryChoice {
   static constexpr uint64_t kUndecided = UINT64_MAX - 1;
 
   void update(std::span<const ReportedHistory> endpoints, uint64_t now_ms);
+  // The next update() chooses as at the start. Only a different result counts as a change.
+  void forget();
   // 0: no history has been active yet.
   uint64_t id() const { return uses_none_ ? kUndecided : chosen_.id; }
   // What an endpoint must have that has not reported yet; 0 if no endpoint has a history.
@@ -116,7 +120,7 @@ class HistoryChoice {
   void change_to(const etcd::History& history, uint64_t cluster_id, bool first);
   bool is_own(const ReportedHistory& report) const;
   bool is_related(const ReportedHistory& candidate) const;
-  bool is_replaced_by(const etcd::History& candidate, int64_t votes,
+  bool is_replaced_by(const ReportedHistory& candidate, int64_t votes,
                       std::span<const ReportedHistory> endpoints) const;
   ChoiceFacts gather(std::span<const ReportedHistory> endpoints, const ReportedHistory& candidate,
                      uint64_t now_ms);
@@ -126,7 +130,9 @@ class HistoryChoice {
   etcd::History chosen_;
   uint64_t cluster_id_ = 0;
   uint64_t changes_ = 0;
-  bool had_majority_ = false;  // most endpoints have reported the choice at some time
+  std::string forgotten_;  // describe() before forget(), until the next choice
+  // False while the first choice is a guess: most endpoints have never reported it.
+  bool confirmed_ = false;
   bool uses_none_ = false;
   bool any_known_ = false;
   std::vector<uint64_t> rivals_;

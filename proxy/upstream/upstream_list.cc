@@ -13,6 +13,11 @@ void Upstream::set_endpoints(const std::vector<std::string>& addresses) {
   follow_list();
 }
 
+void Upstream::choose_again() {
+  change_list([this](EndpointList& list) { list.choose_again(executor_.now_ms()); });
+  follow_list();
+}
+
 std::vector<std::string> Upstream::endpoints() const {
   std::vector<std::string> addresses;
   addresses.reserve(list_.names().size());

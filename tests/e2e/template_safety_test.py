@@ -4,6 +4,7 @@
 import json
 import os
 import shutil
+import signal
 import unittest
 
 from tests.e2e import support
@@ -50,12 +51,19 @@ class OnGatehouse(support.Case):
         shutil.rmtree(self.member.data_dir)
         self.member.start()
 
+    def accept_new_cluster(self):
+        def ready():
+            self.front.process.send_signal(signal.SIGHUP)
+            return cluster.http_get(self.front.port, "/readyz")[0] == 200
+        wait_for(ready, "the proxy to use the new cluster")
+
     def test_files_survive_an_empty_cluster(self):
         self.put("old", "a", "b")
         self.render("a", "b")
         self.expect("a", "<old>")
         self.expect("b", "<old>")
         self.wipe()
+        self.accept_new_cluster()
         self.expect_kept("a", "<old>")
         self.expect_kept("b", "<old>")
         self.front.kill()

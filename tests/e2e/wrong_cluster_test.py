@@ -6,6 +6,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import time
 
@@ -91,7 +92,16 @@ class Ours(Case):
         for _ in range(10):
             wait_for(refused, "the proxy to name the cause")
         self.assertRegex(self.assert_logs(self.front, "another history"),
-                         rf"{self.addresses[0].endpoint}.*it has .*this proxy uses")
+                         rf"({'|'.join(each.endpoint for each in self.addresses)}).*it has .*this proxy uses")
+
+    def assert_other_is_followed_after_sighup(self) -> None:
+        self.assert_other_is_refused()
+        self.assertEqual(cluster.http_get(self.front.port, "/readyz")[0], 503)
+        self.assertEqual(ctl(self.other, "get", "stray"), "")
+        self.front.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: self.writes("after"), "the proxy to follow")
+        self.assertIn("after", ctl(self.other, "get", "after"))
+        self.assert_logs(self.front, "restored, forced or replaced")
 
     def test_a_once_restored_cluster_takes_an_address(self) -> None:
         self.restore_other(self.other, by_etcd=self.kind != cluster.OURS)
@@ -122,8 +132,19 @@ class Ours(Case):
         self.assertIn(served(), range(1, len(clients)))
         self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
         self.own.kill()
-        wait_for(lambda: self.writes("after"), "the proxy to follow")
-        self.assertIn("after", ctl(self.other, "get", "after"))
+        self.assert_other_is_followed_after_sighup()
+
+    def test_a_load_balancer_closes_its_connections_and_leads_to_another_cluster(self) -> None:
+        balancer = self.addresses[0]
+        self.front = self.proxy([balancer.endpoint])
+        wait_for(lambda: self.writes("before"), "the proxy to serve")
+        self.front.process.send_signal(signal.SIGHUP)  # as after a rotation of the log
+        self.assert_logs(self.front, "there is no --config-file")
+        self.assertTrue(self.writes("before"))
+        self.lead_to(self.other)
+        self.assert_other_is_refused()
+        self.assertRegex(support.put(self.front.port, "stray", "")[1]["message"], r"[0-9a-f]{16}.*[0-9a-f]{16}.*SIGHUP")
+        self.assert_other_is_followed_after_sighup()
 
     def test_auto_sync_does_not_list_the_other_cluster(self) -> None:
         self.own.stop()
@@ -156,14 +177,15 @@ class Ours(Case):
         self.restore_other(self.own, by_etcd=True)
         time.sleep(1)  # a Gatehouse member gives the restored data a history
         self.lead_to(self.other, self.other)
+        if self.kind != cluster.OURS:  # restored with another peer URL, and therefore another cluster ID
+            self.assert_other_is_followed_after_sighup()
         wait_for(lambda: self.writes("restored"), "the proxy to follow")
         self.assertIn("restored", ctl(self.other, "get", "restored"))
 
-    def test_a_replaced_cluster_is_followed(self) -> None:
+    def test_a_replaced_cluster_is_followed_only_after_sighup(self) -> None:
         self.start_proxy()
         self.lead_to(self.other, self.other, self.other)
-        wait_for(lambda: self.writes("new"), "the proxy to follow")
-        self.assert_logs(self.front, "restored, forced or replaced")
+        self.assert_other_is_followed_after_sighup()
 
 
 class Etcd34(Ours):

@@ -101,6 +101,9 @@ TEST_F(OneName, AnAddressKeepsItsClusterWhileAnyLoopIsConnectedToIt) {
     list.on_lost(id, loop, now_ms);
     connect(loop, 2);
   }
+  EXPECT_EQ(list.choice().cluster_id(), 1U);
+  list.choose_again(now_ms);
+  list.settle(now_ms);
   EXPECT_EQ(list.choice().cluster_id(), 2U);
 }
 

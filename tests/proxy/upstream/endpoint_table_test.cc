@@ -195,6 +195,9 @@ TEST_F(Loops, ChangeToAnotherClusterOnlyOnceNoneIsConnectedToTheFormer) {
   EXPECT_FALSE(stream.finished());
   cluster_.stop("m1:1");
   pass_intervals(1);
+  EXPECT_EQ(loops_that_serve(), 0U);
+  loops_.front()->choose_again();
+  pass_intervals(1);
   EXPECT_EQ(cluster_.put_once(), StatusCode::kOk);
   EXPECT_EQ(loops_that_serve(), loops_.size());
   EXPECT_EQ(cluster_.puts["x1:1"], 1 + std::ssize(loops_));
@@ -209,10 +212,14 @@ TEST_F(Loops, FollowDnsToAnotherClusterOnlyOnceTheFormerMembersAreDisconnected) 
   dns_.records[kName] = {"x1", "x2", "x3"};
   cluster_.stop("m3:1");
   pass_intervals(5);
+  loops_.front()->choose_again();
   loops_that_serve();
   EXPECT_EQ(cluster_.puts["m1:1"], std::ssize(loops_));
   cluster_.stop("m1:1");
   cluster_.stop("m2:1");
+  pass_intervals(1);
+  EXPECT_EQ(loops_that_serve(), 0U);
+  loops_.front()->choose_again();
   pass_intervals(1);
   loops_that_serve();
   EXPECT_EQ(cluster_.puts["x1:1"], std::ssize(loops_));

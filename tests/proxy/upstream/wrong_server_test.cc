@@ -103,6 +103,13 @@ struct WrongServer : ::testing::Test {
     EXPECT_EQ(written(), "x1");
   }
 
+  // Nothing is written until the operator lets the proxy choose again.
+  void expect_to_follow_on_request() {
+    EXPECT_EQ(written(), "");
+    cluster.upstream->choose_again();
+    EXPECT_EQ(written(), "x1");
+  }
+
   Cluster cluster;
   FakeNames dns{cluster.rig.sim, cluster.dialer};
 };
@@ -131,16 +138,24 @@ TEST_F(WrongServer, ARestoreOfOtherDataIsNotUsedDespiteTheSameClusterId) {
 
 TEST_F(WrongServer, ARestoreOfUnknownDataIsNotUsedAtAMinority) {
   set_histories(Origin::kRestored, {{0, 1}});
+  cluster.cluster_ids[kOther] = 0xA;
   expect_to_stay_and_return({kOther, kNobody, kNobody});
 }
 
-TEST_F(WrongServer, ARestoreOfUnknownDataIsFollowedAtAMajority) {
+TEST_F(WrongServer, ARestoreOfUnknownDataIsFollowedAtAMajorityWithTheSameClusterId) {
   set_histories(Origin::kAdopted);
+  cluster.cluster_ids[kOther] = 0xA;
   expect_to_follow({kOther, kOther, kNobody});
+}
+
+TEST_F(WrongServer, AClusterThatWasTakenOverFromEtcdIsNoRestore) {
+  set_histories(Origin::kAdopted);
+  expect_to_stay_and_return({kOther, kOther, kOther});
 }
 
 TEST_F(WrongServer, AClusterThatServedBesideOursIsNoRestore) {
   set_histories(Origin::kAdopted);
+  cluster.cluster_ids[kOther] = 0xA;
   start_proxy();
   route({kOther, kOther});
   EXPECT_EQ(written(), "m3");
@@ -148,12 +163,14 @@ TEST_F(WrongServer, AClusterThatServedBesideOursIsNoRestore) {
   EXPECT_EQ(written(), "");
 }
 
-TEST_F(WrongServer, ARestoredEtcdIsFollowedOnceTheFormerMembersAreGone) {
+TEST_F(WrongServer, EtcdWithAnotherClusterIdIsFollowedOnRequestOnceTheFormerMembersAreGone) {
   start_proxy();
   route({kOther, kOther});
   EXPECT_EQ(written(), "m3");
+  cluster.upstream->choose_again();
+  EXPECT_EQ(written(), "m3");
   route({kOther, kOther, kNobody});
-  EXPECT_EQ(written(), "x1");
+  expect_to_follow_on_request();
 }
 
 TEST_F(WrongServer, ASecondRestoreOfTheSameBackupIsFollowed) {
@@ -167,15 +184,56 @@ TEST_F(WrongServer, AMemberForcedWithoutItsHistoryIsFollowed) {
   expect_to_follow({kOther, kNobody, kNobody});
 }
 
-TEST_F(WrongServer, AReplacedClusterIsFollowed) {
+TEST_F(WrongServer, AReplacedClusterIsFollowedOnlyOnRequest) {
   set_histories(Origin::kFounded);
-  expect_to_follow({kOther, kOther, kOther});
+  start_proxy();
+  route({kOther, kOther, kOther});
+  EXPECT_EQ(written(), "");
+  Recorder refused;
+  cluster.unary(refused, kWrite);
+  for (const char* part : {"history 0000000000000001", "history 0000000000000002", "SIGHUP"}) {
+    EXPECT_NE(refused.status().find(part), std::string::npos) << refused.status();
+  }
+  expect_to_follow_on_request();
+  route({"m1:1", "m2:1", "m3:1"});
+  cluster.rig.network.reset_all(kOther);
+  EXPECT_EQ(written(), "") << "the request was for one change";
+}
+
+TEST_F(WrongServer, ARequestWithoutAnotherClusterIsNotRemembered) {
+  start_proxy();
+  cluster.upstream->choose_again();
+  route({kNobody, kNobody, kNobody});
+  EXPECT_EQ(written(), "");
+  cluster.upstream->choose_again();
+  route({kOther, kOther, kOther});
+  EXPECT_EQ(written(), "");
+}
+
+TEST_F(WrongServer, ARequestIsEnoughForAMinorityOfTheEndpoints) {
+  start_proxy();
+  route({kOther, kNobody, kNobody});
+  expect_to_follow_on_request();
+}
+
+TEST_F(WrongServer, AFoundingIsNotUsedBeforeItHasItsHistory) {
+  set_histories(Origin::kFounded);
+  cluster.cluster_ids[kOther] = 0xA;
+  cluster.status_metadata[kOther].front().second = etcd::encode_history({0, 0, Origin::kFounded});
+  expect_to_stay_and_return({kOther, kOther, kOther});
 }
 
 TEST_F(WrongServer, NewEndpointsAreFollowed) {
   start_proxy();
   cluster.upstream->set_endpoints({kOther});
+  cluster.upstream->choose_again();
   EXPECT_EQ(written(), "x1");
+}
+
+TEST_F(WrongServer, EndpointsFromTheMemberListDoNotChangeTheCluster) {
+  start_proxy();
+  cluster.upstream->set_endpoints({kOther});
+  EXPECT_EQ(written(), "");
 }
 
 TEST_F(WrongServer, AMajorityCorrectsAChoiceMadeDuringAnOutage) {
@@ -212,7 +270,7 @@ TEST_F(WrongServer, ARememberedAddressIsUsedOnlyForTheSameHistory) {
   EXPECT_EQ(written(), "");
   dns.records["m1:1"] = {"m1"};
   cluster.rig.sim.advance(NameLookups::kLongestRetryMs);
-  EXPECT_EQ(written(), "x1") << "DNS confirms that the cluster was replaced";
+  expect_to_follow_on_request();
 }
 
 TEST_F(WrongServer, AFormerAddressIsNotUsedWhileASlowLookupRuns) {
@@ -230,7 +288,7 @@ TEST_F(WrongServer, TheOtherAddressesOfASoleEndpointComeBeforeAnotherCluster) {
     EXPECT_EQ(written(), "m2");
   }
   list({kOther});
-  EXPECT_EQ(written(), "x1");
+  expect_to_follow_on_request();
 }
 
 TEST_F(WrongServer, UnreachableAddressesOfASoleEndpointOutvoteAnotherCluster) {
@@ -242,13 +300,13 @@ TEST_F(WrongServer, UnreachableAddressesOfASoleEndpointOutvoteAnotherCluster) {
   list({kOther, kNobody});
   EXPECT_EQ(written(), "");
   list({kOther});
-  EXPECT_EQ(written(), "x1") << "an address that DNS no longer lists does not count";
+  expect_to_follow_on_request();
   list({"m1:1", kNobody});
   cluster.rig.network.reset_all(kOther);
   EXPECT_EQ(written(), "") << "the former cluster is the stranger now";
 }
 
-TEST_F(WrongServer, ANewClusterIsFollowedOnceNoFormerAddressIsLeftInTheName) {
+TEST_F(WrongServer, ANewClusterBehindTheNameIsFollowedOnlyOnRequest) {
   set_histories(Origin::kFounded);
   cluster.start("x1b:1");
   cluster.cluster_ids["x1b:1"] = 0xB;
@@ -258,7 +316,7 @@ TEST_F(WrongServer, ANewClusterIsFollowedOnceNoFormerAddressIsLeftInTheName) {
   route({kNobody});
   EXPECT_EQ(written(), "");
   list({kOther, "x1b:1", kNobody});
-  EXPECT_EQ(written(), "x1");
+  expect_to_follow_on_request();
 }
 
 TEST_F(WrongServer, ARememberedAddressIsNotUsedForEtcd) {
@@ -292,7 +350,7 @@ TEST_F(WrongServer, ASilentConnectionKeepsItsClusterAndServesAgain) {
   EXPECT_EQ(written(), "m1");
   cluster.rig.network.partition("client", "m1:1");
   cluster.rig.sim.advance(Endpoint::kMaxSilenceMs + 5000);
-  EXPECT_EQ(written(), "x1") << "no connection to the former cluster is left";
+  expect_to_follow_on_request();
 }
 
 TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {

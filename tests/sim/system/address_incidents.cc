@@ -95,7 +95,7 @@ void reused_address_in_an_outage(Deployment& deployment) {
   deployment.wait(2500);  // every loop of every proxy learns every member's history
   world.promised_from_ms = kNever;
   for (MemberHost& member : world.members) deployment.kill(member);
-  for (uint64_t count = world.kernel.between(1, 2); count > 0; --count) {
+  for (uint64_t count = world.kernel.between(1, 5); count > 0; --count) {
     world.kernel.sockets().reassign_address(deployment.any_member().host(), OtherCluster::kHost);
   }
   other.observe_and_finish();
@@ -185,12 +185,16 @@ void name_moves_to_another_cluster(Deployment& deployment) {
   }
   deployment.require("an answer", [&] { return changeover->former_cluster_id != 0; });
   deployment.wait(world.kernel.between(0, 2000));
-  world.kernel.sockets().move_shared_name({OtherCluster::kHost});
+  Sockets& sockets = world.kernel.sockets();
+  sockets.move_shared_name({OtherCluster::kHost});
   const uint64_t moved_ms = world.kernel.now_ms();
   for (int resets = 0; resets < 100 && !changeover->changed; ++resets) {
-    world.kernel.sockets().reset_any_connection(proxy.host(), deployment.any_member().host());
+    sockets.reset_any_connection(proxy.host(), deployment.any_member().host());
     deployment.wait(world.kernel.between(0, 200));
   }
+  if (changeover->changed) world.kernel.fail_safety("a proxy changed to an unrelated cluster");
+  deployment.signal_proxies();
+  for (const MemberHost& member : world.members) sockets.reset_connections(member.host());
   deployment.require("every client to reach the new cluster", [&] {
     return std::ranges::all_of(clients, [&](Client* each) { return each->recovered(moved_ms); });
   });
@@ -233,6 +237,19 @@ void preferred_wrong_backend(Deployment& deployment) {
   other.observe_and_finish();
 }
 
+// The load balancer closes all connections, and has only the other cluster behind it.
+void load_balancer_moves(Deployment& deployment) {
+  World& world = deployment.world();
+  OtherCluster other(deployment);
+  deployment.wait(2500);
+  world.promised_from_ms = kNever;
+  const HostId address = world.members.front().host();
+  world.kernel.sockets().balance_address(address, {OtherCluster::kHost});
+  world.kernel.sockets().reset_connections(address);
+  deployment.wait(world.kernel.between(0, 20'000));
+  other.observe_and_finish();
+}
+
 // Clients may pause no longer than with a list of endpoints and default flags.
 void frozen_member(Deployment& deployment) {
   World& world = deployment.world();
@@ -267,7 +284,7 @@ void swapped_addresses(Deployment& deployment) {
   deployment.finish();
 }
 
-// Like etcdutl, this restore records no parent history.
+// Like etcdutl, this restore records no parent history. It has another cluster ID.
 void restore_without_one_host(Deployment& deployment) {
   World& world = deployment.world();
   MemberHost& lost = deployment.any_member();
@@ -294,6 +311,7 @@ void restore_without_one_host(Deployment& deployment) {
                        [&] { return member->ready() && member->history_id() != 0; });
   }
   world.kernel.sockets().heal();
+  deployment.signal_proxies();
   deployment.wait(2500);
   deployment.await_clients();
 }
@@ -325,6 +343,9 @@ AddressIncident choose_address_incident(uint64_t number) {
         .members = 3,
         .sole_endpoint = kSharedName,
         .proxy_flag = "--health-check-interval=10s"}},
+      {"load balancer moves",
+       load_balancer_moves,
+       {.lease_ttl_s = 60, .members = 1, .sole_endpoint = "host-1", .proxy_flag = "--threads=4"}},
       {"stalled member", stalled_member, kThree},
       {"preferred wrong backend",
        preferred_wrong_backend,

@@ -148,6 +148,11 @@ void ProxyHost::stop(bool crash) {
   disk_ = disk_->crash(kernel_.entropy().next(), crash ? 0.5 : 1);
 }
 
+void ProxyHost::choose_again() {
+  if (!running()) return;
+  process_->loop.post([node = process_->node] { node->choose_clusters_again(); });
+}
+
 size_t ProxyHost::mirror_watchers() const {
   if (!running()) return 0;
   size_t watchers = 0;
