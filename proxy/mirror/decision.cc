@@ -42,7 +42,7 @@ Decision decide_watch(const Facts& f) {
 }
 
 Decision decide_linearizable(const Facts& f) {
-  if (!f.can_reach) return forward(Forwarded::kOld);
+  if (!f.can_reach || f.lossy) return forward(Forwarded::kOld);
   if (f.automatic && !f.worth_probe && !f.concurrent) return forward(Forwarded::kLinearizable);
   if (f.permission == Permission::kUnchecked) return {Action::kAuthorize};
   if (!f.probed) return f.may_wait ? Decision{Action::kProbe} : forward(Forwarded::kStale);

@@ -23,6 +23,7 @@ struct Facts {
   bool automatic = false;
   bool borrowed = false;
   bool can_reach = true;     // see Mirror::can_reach()
+  bool lossy = false;        // its watch may have lost events
   bool rested = false;       // its last check was omitted
   bool unconfirmed = false;  // no member has confirmed its revision for some seconds
   bool expired = false;      // nor within --max-stale

@@ -26,6 +26,8 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
                   uint64_t now_ms) {
   if (range.empty() || range.key.size() > Census::kMaxKeyBytes) return;
   if (use == Use::kLinearizableRead && bytes <= kSmallBytes) return;
+  const bool linearizable = use == Use::kLinearizableRead || use == Use::kConcurrentRead;
+  if (linearizable && !counts_linearizable_.load(std::memory_order_relaxed)) return;
   const bool watched = use == Use::kWatch;
   if (watched) {
     loans.lend(metadata, range, now_ms);
@@ -34,7 +36,7 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
     loans.lend(metadata, range, now_ms);
     propose(*std::move(found), watched, now_ms);
   }
-  if (use == Use::kLinearizableRead || use == Use::kConcurrentRead || !is_extent(range)) return;
+  if (linearizable || !is_extent(range)) return;
   if (!(watched ? watched_ : read_).repeats(range, now_ms, window_ms_)) return;
 
   Extent extent = extent_of(range);

@@ -9,6 +9,7 @@
 // Thread: any.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -74,6 +75,8 @@ class Demand {
   void spend(const Candidate& candidate, const KeyRange& range);
   void next_period();
   void set_obstacles(Obstacles obstacles);
+  // Linearizable reads do not count while no mirror could serve them.
+  void count_linearizable(bool count) { counts_linearizable_.store(count); }
 
  private:
   bool is_first_report(const Extent& extent, bool watched);
@@ -86,6 +89,7 @@ class Demand {
   Census reads_;
   Census events_;
   uint64_t periods_ = 0;  // the keeper's
+  std::atomic<bool> counts_linearizable_{true};
   mutable Mutex mutex_;
   std::set<Extent> reported_ GUARDED_BY(mutex_);
   std::vector<Candidate> candidates_ GUARDED_BY(mutex_);

@@ -99,7 +99,8 @@ void Feed::ask_version() {
       [this](const rpc::CallResult& result, std::string_view response) {
         const std::unique_ptr<rpc::ClientCall> done = std::move(version_call_);
         if (result.status.ok()) on_status(response);
-        // Only releases before 3.7 with reliable progress reserve Status for root.
+        // Only releases before 3.7 with reliable progress reserve Status for root. Some of them
+        // lose events, as 3.6.0 does.
         if (etcd::errors::kPermissionDenied.matches(result.status) && mirror_.version() == 0) {
           mirror_.set_version(etcd::version_number("3.6.0"));
         }
@@ -558,7 +559,7 @@ void Feed::publish(const FeedResponse& response) {
 }
 
 // During an upgrade, ask_version() may have reached a newer member. Those that refuse their status
-// to the proxy are all recent enough.
+// to the proxy all have reliable progress.
 bool Feed::judge_progress() {
   if (!mirror_.condition().watched()) return false;
   if (const std::optional<upstream::MemberStatus> status = upstream_.status_of(watch_member_)) {

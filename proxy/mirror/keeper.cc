@@ -255,6 +255,11 @@ void Keeper::report_obstacles() {
   if (automatic_mirrors() >= kMaxAutomatic - kReservedForBusy) obstacles.general = Forwarded::kRoom;
   if (executor_.now_ms() < old_until_ms_) obstacles.general = Forwarded::kOld;
   mirrors_.demand.set_obstacles(std::move(obstacles));
+  const bool lossy = std::ranges::any_of(kept_, [](const Kept& kept) {
+    return kept.mirror->version() != 0 && !kept.mirror->watch_trusted();
+  });
+  if (lossy) lossy_until_ms_ = executor_.now_ms() + kRestMs;
+  mirrors_.demand.count_linearizable(executor_.now_ms() >= lossy_until_ms_);
 }
 
 void Keeper::drop(size_t at, std::string_view reason) {

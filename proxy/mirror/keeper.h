@@ -100,6 +100,7 @@ class Keeper {
   std::vector<Resting> resting_;
   std::vector<Demand::Candidate> candidates_;
   uint64_t old_until_ms_ = 0;
+  uint64_t lossy_until_ms_ = 0;  // the members' watches are assumed to lose events
   env::Timer timer_;
   const std::shared_ptr<Wake> wake_;
 };

@@ -129,6 +129,8 @@ class Mirror {
   // Members before 3.7 have no RangeStream.
   bool members_stream() const { return !keys_only_with_lease(); }
   bool progress_trusted() const { return etcd::has_reliable_progress(version()); }
+  // Its watch has no known way to lose events. False while the version is unknown.
+  bool watch_trusted() const { return etcd::has_complete_watches(version()); }
   // The range has a way to get to a revision that has no event in it.
   bool can_reach() const { return whole() || progress_trusted(); }
   // Periodic progress that the members have told: watchers who want it are told then, too.

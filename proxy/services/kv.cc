@@ -210,6 +210,7 @@ class Range : public rpc::ServerHandler,
             .automatic = mirror_->automatic(),
             .borrowed = mirror_->borrowed(),
             .can_reach = mirror_->can_reach(),
+            .lossy = !mirror_->watch_trusted(),
             .rested = rested(now_ms),
             .unconfirmed = age_ms > kOldMs,
             .expired = max_stale_ms != 0 && age_ms > max_stale_ms,
@@ -421,6 +422,10 @@ class Range : public rpc::ServerHandler,
     reader_.raise_floor(gateway::session_of(call_.peer()), revision);
     return_ticket(revision);
     note_demand(size);
+    if (mirror_ == nullptr || query_.serializable) return;
+    // After a restore, the client's next serializable read must not return the former data.
+    Mirror* const mirror = reader_.find(query_.range());  // it may have been replaced
+    if (mirror != nullptr) mirror->note_quorum(reader_.executor().now_ms());
   }
 
   void return_ticket(int64_t revision) {

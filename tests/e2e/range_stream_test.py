@@ -47,7 +47,7 @@ class RangeStream(Case):
         revision = 0
         for key in ("a/1", "a/2", "b/1"):
             revision = self.member.put(key, "v").revision
-        # A mirror of a part before 3.4.23 leaves linearizable reads to the member.
+        # In front of etcd 3.4.23, a mirror leaves linearizable reads to the member.
         for mirror in ("*", "a/"):
             _, client = self.mirrored(mirror)
             for serializable in (False, True):
@@ -74,7 +74,7 @@ class RangeStream(Case):
         for key in many:
             at_member.put(key, VALUE[:200])
         for client, expected in ((through_mirror, [b"t/3", b"t/1", b"t/2"]), (at_member, many)):
-            answers = list(self.stream(client, f1="t/", f2="t0", f6=2))
+            answers = list(self.stream(client, f1="t/", f2="t0", f6=2, f7=True))
             self.assertEqual([kv.key for answer in answers for kv in answer.kvs], expected)
             self.assertEqual((answers[-1].count, answers[-1].more), (len(expected), False))
             self.assertGreater(answers[-1].revision, 0)
@@ -84,7 +84,7 @@ class RangeStream(Case):
             self.member.put(f"s/{i:05}", VALUE)
         proxy, client = self.mirrored("*")
         before = cluster.memory(proxy)
-        streams = [self.stream(client, f1="s/", f2="s0") for _ in range(40)]
+        streams = [self.stream(client, f1="s/", f2="s0", f7=True) for _ in range(40)]
         first = [next(stream) for stream in streams]
         # What they have not read is gone from the cluster and from its history.
         deleted = self.member.delete("s/", "s0").revision

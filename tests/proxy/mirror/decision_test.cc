@@ -58,6 +58,11 @@ TEST(Decide, Table) {
   const std::vector<std::pair<std::vector<Fact>, std::string>> rows{
       {{}, "serve"},
       {{automatic}, "serve"},
+      // Members whose watches lose events.
+      {{is(&Facts::lossy)}, "serve"},
+      {{is(&Facts::lossy), watch}, "probe"},
+      {{is(&Facts::lossy), linearizable}, "forward old"},
+      {{is(&Facts::lossy), linearizable, probed}, "forward old"},
       // Contents and audience.
       {{is(Contents::kNone), is(Audience::kUnknown), unfed}, "forward loading"},
       {{is(Contents::kTooLarge), is(Audience::kUnknown), unfed}, "forward large"},
@@ -145,7 +150,7 @@ TEST(Decide, Properties) {
             .permission = static_cast<Permission>(random() % 3)};
     if (!f.condition.valid()) continue;
     for (bool* fact :
-         {&f.automatic, &f.borrowed, &f.can_reach, &f.rested, &f.unconfirmed, &f.expired,
+         {&f.automatic, &f.borrowed, &f.can_reach, &f.lossy, &f.rested, &f.unconfirmed, &f.expired,
           &f.member_answers, &f.disputed, &f.requires_leader, &f.older, &f.worth_probe,
           &f.concurrent, &f.fits, &f.probed, &f.behind, &f.lacks_write, &f.may_wait}) {
       *fact = random() % 2 == 0;

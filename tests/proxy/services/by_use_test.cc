@@ -209,6 +209,19 @@ TEST_F(ByUse, MembersThatTellNoProgressAreLeftAlone) {
   EXPECT_EQ(dropped("old"), 1);
 }
 
+TEST_F(ByUse, DefaultReadsMakeNoMirrorsOfMembersThatLoseEvents) {
+  for (const auto& [version, key] : {std::pair("3.7.1", "/b/k"), std::pair("3.5.16", "/c/k")}) {
+    member.version = version;
+    rig.sim.advance(proxy->mirrors.options().idle_ms + 5000);
+    member.put("/a/k", "v");
+    member.put(key, std::string(2 * mirror::kSmallBytes, 'v'));
+    read_much("/a/k");
+    for (int i = 0; i < kReads; ++i) proxy->read(key, "", /*serializable=*/false);
+    rig.sim.advance(Keeper::kLookMs + 10);
+    EXPECT_EQ(mirrored().size(), member.version == "3.7.1" ? 2U : 1U) << version;
+  }
+}
+
 TEST_F(ByUse, MembersThatDoNotStreamRangesGetNoStreamsFromThis) {
   etcdserverpb::RangeRequest request;
   request.set_key("/a/k");

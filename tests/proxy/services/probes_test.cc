@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/proxy/services/fake_member.h"
@@ -67,6 +68,29 @@ TEST_F(Probes, ManyThatComeBackTurnByTurnShareOne) {
   rig.sim.run_until_idle();
   EXPECT_EQ(member.revisions_asked, 1);
   EXPECT_EQ(values, std::vector<std::string>(14, "new"));
+}
+
+TEST_F(Probes, OnlyReleasesThatLoseNoEventsAreTrusted) {
+  const std::vector<std::pair<std::string, bool>> releases = {
+      {"3.4.23", false}, {"3.4.37", false}, {"3.4.38", true}, {"3.5.0", false},
+      {"3.5.16", false}, {"3.5.23", false}, {"3.5.24", true}, {"3.6.0", false},
+      {"3.6.5", false},  {"3.6.6", true},   {"3.7.0", true},  {"unknown", false}};
+  for (const char* prefix : {"/", ""}) {
+    for (const auto& [version, trusted] : releases) {
+      SCOPED_TRACE(version + " for the prefix \"" + prefix + '"');
+      member.version = version;
+      proxy.reset();
+      proxy =
+          std::make_unique<testing::SmallProxy>(rig, mirror::MirrorsOptions{.prefixes = {prefix}});
+      rig.sim.advance(10);
+      EXPECT_EQ(proxy->read("/k", "", /*serializable=*/false).response.count(), 1);
+      const auto old = proxy->metrics.forwarded[static_cast<size_t>(mirror::Forwarded::kOld)];
+      EXPECT_EQ(old.value() == 0, trusted);
+      const int reads = member.reads;
+      EXPECT_EQ(proxy->read("/k").response.count(), 1);
+      EXPECT_EQ(member.reads, reads) << "a serializable read is still cached";
+    }
+  }
 }
 
 TEST_F(Probes, AnOldMemberThatTakesOverTheFeedIsNotAskedForProgress) {
