@@ -302,6 +302,9 @@ std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& st
     return agent::start_api(stream, {loop_, as_proxy_, *shared_.process.catalog,
                                      shared_.process.agent, services, agent::Trust::kAlways});
   }
+  if (web::path_of(head) == "/debug/services") {
+    return shared_.process.pages.start(stream, loop_, [](std::string_view) { return true; });
+  }
   // Another prefix would expose whatever else the proxy's user may read.
   if (head.method != "GET" || web::path_of(head) != "/cluster/services" ||
       web::query_has(web::query_of(head), "prefix")) {

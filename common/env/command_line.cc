@@ -13,6 +13,8 @@ enum class Secret : uint8_t { kNone, kAll, kBehindColon };
 
 Secret secret_of(std::string_view flag) {
   if (flag.ends_with("password")) return Secret::kAll;
+  // --auth-token selects a kind of token, and names files.
+  if (flag.ends_with("-token") && !flag.ends_with("-auth-token")) return Secret::kAll;
   return flag.ends_with("user") ? Secret::kBehindColon : Secret::kNone;
 }
 

@@ -11,8 +11,9 @@ namespace gatehouse::env {
 
 class CommandLine {
  public:
-  // Copies the words, then overwrites in place what is behind a flag whose name ends in "password",
-  // and what is behind the colon where it ends in "user", or after the words "user add".
+  // Copies the words, then overwrites in place what is behind a flag whose name ends in "password"
+  // or names a token, and what is behind the colon where it ends in "user", or after the words
+  // "user add".
   CommandLine(int argc, char** argv);
 
   // As main() gets them: argc() words and a null.

@@ -33,7 +33,8 @@ std::string shape(std::string text) {
 
 int open_log_file(const std::string& path) {
   // Appending keeps lines whole when several processes, or logrotate's copytruncate, share a file.
-  return ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  // Logs quote key names and the output of commands.
+  return ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
 }
 
 Rotator::Rotator(std::string path, Rotation rotation)

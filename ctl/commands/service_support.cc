@@ -6,6 +6,7 @@
 #include <chrono>
 #include <thread>
 
+#include "common/codec/base64.h"
 #include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
@@ -32,8 +33,17 @@ Exit LocalProxy::connect(Invocation& in) {
 Exit LocalProxy::list(JsonValue& page) {
   // The proxy waits only a second for the thread that has the services.
   const auto deadline = std::chrono::steady_clock::now() + options_.command_timeout;
+  // Credentials only add the output of checks. The proxy logs in, so that the list is also served
+  // in an outage.
+  httpio::OneRequest::Content request{.path = "/debug/services"};
+  if (!options_.token.empty()) {
+    request.headers.add("authorization", options_.token);
+  } else if (!options_.user.empty()) {
+    request.headers.add("authorization",
+                        "Basic " + codec::base64_encode(options_.user + ':' + options_.password));
+  }
   do {
-    CTL_RETURN_IF_FAILED(ask({.path = "/debug/services"}, page));
+    CTL_RETURN_IF_FAILED(ask(request, page));
     if (page["silent"].elements().empty()) return {};
   } while (std::chrono::steady_clock::now() < deadline);
   return {kExitError,

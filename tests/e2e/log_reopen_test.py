@@ -29,6 +29,7 @@ class Reopen(support.Case):
         size = rotated.stat().st_size
         daemon.stop()
         self.assertEqual(rotated.stat().st_size, size)
+        self.assertEqual([path.stat().st_mode & 0o037 for path in (rotated, self.log)], [0, 0])
 
     def test_proxy(self):
         self.check(self.daemon(support.PROXY, f"--endpoints=127.0.0.1:{cluster.free_port()}",

@@ -183,6 +183,27 @@ class Checks(AgentCase):
         self.assertEqual(beat("-u", "host:pw"), 200)
         self.assertNotEqual(beat("-u", "reader:pw"), 200)
 
+    def test_the_output_of_a_check_needs_a_login_or_the_socket(self):
+        self.enable_auth()
+        path = self.scratch() / "s"
+        check = {**FAST, "exec": ["sh", "-c", "echo s3cret; exit 1"]}
+        proxy = self.agent([{"name": "job", "check": check}], "--user=root:pw", f"--services-socket={path}")
+        self.expect(job="failing")
+
+        def listed(*flags):
+            code, out, err = cluster.command(GATEHOUSECTL, "service", "list", *flags)
+            self.assertEqual(code, 0, err)
+            self.assertIn("unhealthy", out)
+            return out
+
+        self.assertIn("hidden", self.fetch(proxy.port, "/debug/services")[1]["items"][0]["last_check"])
+        for login in ([], ["--user=reader:pw"], ["--user=root:wrong"]):
+            self.assertNotIn("s3cret", listed(f"--proxy={proxy.endpoint}", *login))
+        self.assertIn("s3cret", listed(f"--proxy={proxy.endpoint}", "--user=root:pw"))
+        self.etcd.members[0].kill()
+        self.assertIn("s3cret", listed(f"--proxy=unix://{path}"))
+        self.assertNotIn("s3cret", listed(f"--proxy={proxy.endpoint}"))
+
     def test_a_role_without_the_status_prefix_keeps_registering(self):
         self.enable_auth()
         proxy = self.agent([{"name": "up", "check": "none"}, {"name": "down", "port": cluster.free_port(), "check": FAST}],

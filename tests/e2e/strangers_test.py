@@ -270,7 +270,7 @@ class Strangers(Case):
 
     def test_secrets_stay_inside(self):
         """Passwords and tokens: not in a log at its most talkative, not on a page, not where `ps` looks, in no core file."""
-        member = Server(self, "member", "--bcrypt-cost=4", "--log-level=debug", "--enable-pprof")
+        member = Server(self, "member", "--bcrypt-cost=4", "--log-level=debug", "--enable-pprof", "--initial-cluster-token=founding-token")
         port = member.port
         for path, body in (("user/add", {"name": "root", "password": "s3cret-root"}), ("role/add", {"name": "root"}),
                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
@@ -306,6 +306,8 @@ class Strangers(Case):
         for file in (member.daemon.data_dir / "member").rglob("*"):
             if file.is_file():
                 seen[str(file)] = file.read_bytes().decode("latin-1")
+        self.assertIn("--initial-cluster-token=xxx", seen[f"{member.daemon.name}/debug/vars"])
+        self.assertNotIn("founding-token", seen[f"{member.daemon.name} in ps"])
         self.assertIn("--user=root:xxx", seen["proxy in ps"].replace("\0", " "))
         for where, text in seen.items():
             for secret in ("s3cret", *([] if "/member/" in where else tokens)):

@@ -1,5 +1,6 @@
 #include "proxy/agent/checks/instance.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -160,7 +161,12 @@ void Instance::describe(debug::Part& part) const {
   for (const Monitor& monitor : monitors_) append_failure(latest, monitor.latest());
   if (latest.empty() && state_ != Health::State::kUnknown) latest = "passed";
   if (host_.empty()) latest = "waiting for this host's address; see --services-address";
-  part.add("last_check", latest);
+  // A check may run as root, or send credentials.
+  if (std::ranges::any_of(monitors_, &Monitor::has_output)) {
+    part.add_key("last_check", latest);
+  } else {
+    part.add("last_check", latest);
+  }
 }
 
 }  // namespace gatehouse::agent

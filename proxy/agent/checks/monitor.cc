@@ -50,6 +50,8 @@ Status Monitor::latest() const {
   return latest_.ok() || options_.name.empty() ? latest_ : latest_.with_context(options_.name);
 }
 
+bool Monitor::has_output() const { return cause_of(latest_) != latest_.message(); }
+
 void Monitor::recheck() {
   if (options_.kind == CheckOptions::Kind::kNone) return;
   check_.reset();

@@ -41,6 +41,8 @@ class Monitor {
   const std::optional<Status>& verdict() const { return verdict_; }
   // The result of the latest run.
   Status latest() const;
+  // Whether latest() quotes what a command or the service has said.
+  bool has_output() const;
 
   // The service may have been restarted. Discards a passing verdict and the run in flight, and
   // starts a new run. Does not call `on_change`.

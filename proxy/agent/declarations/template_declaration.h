@@ -24,7 +24,7 @@ inline constexpr char kAllServices[] = "*";
 struct TemplateDeclaration {
   std::string source;  // absolute paths
   std::string destination;
-  std::optional<uint32_t> mode;       // empty: that of the existing file, or 0644
+  std::optional<uint32_t> mode;       // empty: that of the existing file, or at most 0640
   std::vector<std::string> services;  // names in lower case
   std::vector<std::string> tags;      // that an instance must have, all of them
   std::vector<std::string> keys;      // prefixes as clients see them; later ones override

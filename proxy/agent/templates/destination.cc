@@ -22,6 +22,7 @@ namespace gatehouse::templates {
 namespace {
 
 constexpr int kMaxLinks = 40;
+constexpr mode_t kNewFileMode = 0640;
 constexpr off_t kMaxReadBytes = off_t{1} << 30;
 
 Status write_contents(int fd, const std::string& path, std::string_view text) {
@@ -108,7 +109,7 @@ Result<Destination> Destination::find(const std::string& path, std::optional<uin
     found.owner_ = state.st_uid;
     found.group_ = state.st_gid;
   }
-  found.mode_ = mode.value_or(found.mode_);
+  if (mode) found.mode_ = mode;
   found.mode_declared_ = mode.has_value();
   return found;
 }
@@ -124,18 +125,24 @@ Status Destination::stage(std::string text) {
   text_ = std::move(text);
   const std::string staged = staged_path();
   ::unlink(staged.c_str());
-  const loop::UniqueFd file(::open(staged.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  const loop::UniqueFd file(
+      ::open(staged.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode_ ? 0600 : kNewFileMode));
   if (!file.valid()) return env::file_error("create", staged, errno);
+  if (!mode_) {
+    struct stat state {};
+    if (::fstat(file.get(), &state) != 0) return env::file_error("stat", staged, errno);
+    mode_ = state.st_mode & 0777;
+  }
   owner_kept_ = !has_owner_ || set_owner(file.get(), owner_, group_);
   // An inherited mode was meant for the file's group, not for ours.
-  const bool exposes = !owner_kept_ && !mode_declared_ && (mode_ & S_IROTH) == 0;
+  const bool exposes = !owner_kept_ && !mode_declared_ && (*mode_ & S_IROTH) == 0;
   // ENOTSUP: the destination is bind-mounted from another file system and is overwritten in place.
   if (!exposes && !acl_.empty() &&
       ::fsetxattr(file.get(), kAclAttribute, acl_.data(), acl_.size(), 0) != 0 &&
       errno != ENOTSUP) {
     return env::file_error("set the ACL of", staged, errno);
   }
-  if (!exposes && ::fchmod(file.get(), mode_) != 0) return env::file_error("chmod", staged, errno);
+  if (!exposes && ::fchmod(file.get(), *mode_) != 0) return env::file_error("chmod", staged, errno);
   return write_contents(file.get(), staged, text_);
 }
 
@@ -145,7 +152,7 @@ Status Destination::install() const {
     // declaration says what the rights are.
     Status written = overwrite();
     if (written.ok()) return written;
-    if (!mode_declared_ && (mode_ & S_IROTH) == 0) {
+    if (!mode_declared_ && (mode_.value_or(0) & S_IROTH) == 0) {
       return written.with_context(
           "cannot keep the file's owner; let the proxy's user write to it, or set mode");
     }
@@ -159,7 +166,7 @@ Status Destination::install() const {
 Status Destination::overwrite() const {
   const loop::UniqueFd file(::open(path_.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   if (!file.valid()) return env::file_error("open", path_, errno);
-  if ((file_state(path_).mode & 0777) != mode_ && ::fchmod(file.get(), mode_) != 0) {
+  if (mode_ && (file_state(path_).mode & 0777) != *mode_ && ::fchmod(file.get(), *mode_) != 0) {
     return env::file_error("chmod", path_, errno);
   }
   GATEHOUSE_RETURN_IF_ERROR(write_contents(file.get(), path_, text_));

@@ -3,6 +3,7 @@
 // The text is staged in a hidden file next to the destination and renamed over it. An existing file
 // keeps its owner, group, ACL and its mode unless one is declared. Where a rename cannot achieve
 // that (a bind mount, or an owner that this process cannot assign), it is overwritten in place.
+// A new file gets 0640 less the umask, because it may hold keys that only the proxy may read.
 //
 // Blocks on the disk. Thread: any.
 #pragma once
@@ -50,7 +51,7 @@ class Destination {
   std::string backup_path() const;
 
   std::string path_;
-  uint32_t mode_ = 0644;
+  std::optional<uint32_t> mode_;  // empty until a new file without a declared one is staged
   bool mode_declared_ = false;
   bool has_owner_ = false;
   uid_t owner_ = 0;

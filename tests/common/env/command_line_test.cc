@@ -33,6 +33,10 @@ TEST(CommandLine, SecretsAreSeenByTheProgramOnly) {
   EXPECT_EQ(shown({"ctl", "user", "add", "u:abc"}), "ctl user add u:xxx");
   EXPECT_EQ(shown({"p", "--user=root", "--name=a:b", "put", "a:b", "--password"}),
             "p --user=root --name=a:b put a:b --password");
+  EXPECT_EQ(shown({"p", "--initial-cluster-token=abc", "-discovery-token", "abc"}),
+            "p --initial-cluster-token=xxx -discovery-token xxx");
+  EXPECT_EQ(shown({"p", "--auth-jwt-token=abc", "--auth-token=jwt", "--auth-token-ttl=9"}),
+            "p --auth-jwt-token=xxx --auth-token=jwt --auth-token-ttl=9");
   EXPECT_EQ(shown({"p"}), "p");
 }
 

@@ -184,6 +184,26 @@ TEST_F(RenderedFileTest, KeepsTheLinkModeAndOwnerOfAnExistingFile) {
   EXPECT_EQ(file_state(real).owner, owner);
 }
 
+TEST_F(RenderedFileTest, ANewFileIsClosedToOthersUnlessAModeIsDeclared) {
+  struct Case {
+    mode_t umask;
+    std::optional<uint32_t> declared;
+    uint32_t mode;
+  };
+  for (const Case& each :
+       {Case{0, {}, 0640}, Case{022, {}, 0640}, Case{077, {}, 0600}, Case{077, 0644, 0644}}) {
+    const mode_t former = ::umask(each.umask);
+    std::filesystem::remove(directory_ + "/out");
+    restart(each.declared);
+    for (const char* value : {"1", "2"}) {
+      set(value);
+      EXPECT_EQ(text(), std::string("a=") + value);
+      EXPECT_EQ(file_state(directory_ + "/out").mode & 0777, each.mode) << each.umask;
+    }
+    ::umask(former);
+  }
+}
+
 TEST_F(RenderedFileTest, AMissingKeyWarnsOrFailsIfStrict) {
   for (const bool strict : {true, false}) {
     restart(0664, strict);
