@@ -67,7 +67,9 @@ Status TlsContexts::load(const Options& options, const log::Logger& logger) {
   if (const auto& server = options.peer_tls.server) {
     checks_peer_names = !server->allowed_cn.empty() || !server->allowed_hostname.empty();
   }
-  return keep(dialing_tls(options, logger), dialing);
+  GATEHOUSE_RETURN_IF_ERROR(keep(dialing_tls(options, logger), dialing));
+  if (peer && dialing) peer->reload_with(*dialing);
+  return Status();
 }
 
 void TlsContexts::add_metrics(metrics::Registry& registry) const {

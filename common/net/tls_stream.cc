@@ -132,6 +132,7 @@ void TlsStream::on_handshake_fed(const Status& status) {
     peer_.certificate_verified = certificate->verified;
     peer_.certificate_common_name = certificate->common_name;
   }
+  session_->on_revocation(lifetime_.guard_on(executor_, [this](const Status& why) { fail(why); }));
   // Until somebody listens; start() resumes.
   lower_->pause_reading();
   UniqueFunction<void(const Status&)> done = std::move(done_);

@@ -34,7 +34,7 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
                  env::BackgroundPool* pool = nullptr);
 
   // After a successful handshake. A peer that ends the transport without close_notify may have been
-  // cut short: that is told by on_broken, not on_end.
+  // cut short: that is told by on_broken, not on_end. So is the revocation of its certificate.
   void start(env::ByteStream::Sink& sink) override;
   // Encrypted at the call, a record at least: gather small pieces first.
   void write(std::string_view bytes) override;
@@ -70,7 +70,7 @@ class TlsStream final : public env::ByteStream, private env::ByteStream::Sink {
   env::BackgroundPool* pool_ = nullptr;
   std::unique_ptr<env::ByteStream> lower_;
   std::unique_ptr<tls::Engine> session_;  // null while the pool has it
-  env::Lifetime lifetime_;                // of the handshake step in the pool
+  env::Lifetime lifetime_;                // of the handshake step in the pool, and of a revocation
   std::string received_;                  // of the handshake, and not fed yet
   env::PeerInfo peer_;
   State state_ = State::kNew;

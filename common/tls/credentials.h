@@ -13,12 +13,16 @@
 
 namespace gatehouse::tls {
 
+class Revocations;
+
 // Each part is immutable and is replaced independently of the others.
 struct Credentials {
   std::shared_ptr<const CertificateSet> identity;  // null: a client without a certificate
   // Null: the engine's default. That is the system store for OpenSSL, and nothing for mbed TLS.
   std::shared_ptr<const CertificateSet> trusted;
   std::vector<std::shared_ptr<const RevocationList>> revoked;
+  // Follows `revoked` through later reloads. Null without a CRL that can be reloaded.
+  std::shared_ptr<Revocations> latest_revoked;
   // Also send those trusted certificates that continue the identity's chain. OpenSSL only.
   bool complete_chain = false;
 };

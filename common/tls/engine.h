@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,7 @@ class Engine {
   virtual bool peer_closed() const = 0;
   virtual std::string_view alpn() const = 0;
   virtual const PeerCertificate* peer_certificate() const = 0;
+  virtual void on_revocation(std::function<void(Status)>&& /*revoked*/) {}
 };
 
 }  // namespace gatehouse::tls

@@ -6,6 +6,7 @@
 
 #include "common/base/file_state.h"
 #include "common/tls/context_impl.h"
+#include "common/tls/revocations.h"
 
 namespace gatehouse::tls {
 namespace {
@@ -93,6 +94,9 @@ Result<bool> ReloadingContext::check_files() const {
   }
   if (errors.ok() && context == before) return false;
   publish(std::move(context));
+  if (companion_ != nullptr && companion_->current() != nullptr) {
+    static_cast<void>(companion_->fresh());  // it reports its own errors
+  }
   if (!errors.ok()) return errors;
   return true;
 }
@@ -108,6 +112,9 @@ Result<bool> ReloadingContext::load_all() const {
   for (Part& part : parts_) {
     part.detect_change();
     GATEHOUSE_RETURN_IF_ERROR(load(part.source, credentials));
+    if (part.source.kind == CredentialSource::Kind::kRevoked) {
+      credentials.latest_revoked = std::make_shared<Revocations>();
+    }
   }
   Result<std::shared_ptr<const Context>> context = create(credentials);
   if (!context.ok()) return context.status();
@@ -136,6 +143,8 @@ void ReloadingContext::publish(std::shared_ptr<const Context> context) const {
                                                 : static_cast<double>(expiry),
                         part.result.ok()});
   }
+  const Credentials& credentials = context->impl().credentials;
+  if (credentials.latest_revoked) credentials.latest_revoked->replace(credentials.revoked);
   const MutexLock lock(current_mutex_);
   current_.swap(context);
   statuses_.swap(statuses);

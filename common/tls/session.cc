@@ -83,6 +83,13 @@ const PeerCertificate* Session::peer_certificate() const {
   return handshake_done() && impl_->peer ? &*impl_->peer : nullptr;
 }
 
+void Session::on_revocation(std::function<void(Status)>&& revoked) {
+  const std::vector<CertificateId>& chain = impl_->verifier.chain();
+  if (chain.empty()) return;
+  impl_->revocation = std::make_unique<Revocations::Subscription>(
+      *impl_->context->impl().credentials.latest_revoked, chain, std::move(revoked));
+}
+
 std::string_view Session::version() const { return impl_->version; }
 std::string_view Session::cipher_suite() const { return impl_->cipher_suite; }
 std::string_view Session::server_name() const { return impl_->server_name; }

@@ -80,6 +80,10 @@ class Session final : public Engine {
   std::string_view version() const;                          // "TLS1.2" or "TLS1.3"
   std::string_view cipher_suite() const;                     // the IANA name
 
+  // After the handshake. Calls `revoked` once, on any thread, if a reloaded CRL lists a certificate
+  // of the peer's chain while the session exists. It must not use the session.
+  void on_revocation(std::function<void(Status)>&& revoked) override;
+
   // The DNS name: that the client asked for by SNI (server; "" if none), or that is verified
   // (client).
   std::string_view server_name() const;

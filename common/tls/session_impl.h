@@ -57,6 +57,7 @@ struct Session::Impl {
   std::string alpn;
   std::optional<PeerCertificate> peer;
   Verifier verifier;
+  std::unique_ptr<Revocations::Subscription> revocation;
 };
 
 inline Status closed(std::string text) { return unavailable("tls: " + std::move(text)); }

@@ -17,17 +17,14 @@ std::string time_text(int64_t unix_s) {
   return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &parts)};
 }
 
-bool is_revoked(const CertificateInfo& certificate, const RevocationList& list) {
-  return (list.indirect || list.issuer_id == certificate.issuer_id) &&
-         std::binary_search(list.serials.begin(), list.serials.end(), certificate.names.serial_hex);
-}
-
 }  // namespace
 
 void Verifier::check(const CertificateInfo& certificate, bool leaf) {
-  for (const auto& list : context_->credentials.revoked) {
-    if (is_revoked(certificate, *list)) refuse(Refusal::kRevoked, certificate);
+  const CertificateId id{certificate.issuer_id, certificate.names.serial_hex};
+  if (const Status status = check_revocation(id, context_->credentials.revoked); !status.ok()) {
+    refuse(Refusal::kRevoked, certificate, status.message());
   }
+  if (context_->credentials.latest_revoked != nullptr) chain_.push_back(id);
   // As in etcd, the extended key usage of a CA limits everything below it.
   if (!(context_->server ? certificate.for_clients : certificate.for_servers)) {
     refuse(Refusal::kUsage, certificate);
@@ -73,9 +70,6 @@ void Verifier::refuse(Refusal why, const CertificateInfo& certificate, const std
       break;
     case Refusal::kNotYetValid:
       message_ = dates + "not before " + time_text(certificate.not_before_s) + subject;
-      break;
-    case Refusal::kRevoked:
-      message_ = "tls: certificate is revoked: serial number " + certificate.names.serial_hex;
       break;
     case Refusal::kUnknownAuthority:
       message_ = "tls: certificate signed by unknown authority";

@@ -6,9 +6,11 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/status.h"
 #include "common/tls/context_impl.h"
+#include "common/tls/revocations.h"
 
 namespace gatehouse::tls {
 
@@ -32,7 +34,7 @@ class Verifier {
 
   // Must be called for every certificate of the path, including the trust anchor.
   void check(const CertificateInfo& certificate, bool leaf);
-  // Records a finding of the engine. `detail` is the message for kInvalid and kName.
+  // Records a finding of the engine. `detail` is the message for kInvalid, kName and kRevoked.
   void refuse(Refusal why, const CertificateInfo& certificate, const std::string& detail = {});
 
   // The leaf has been checked and nothing was refused.
@@ -40,6 +42,8 @@ class Verifier {
   Refusal refusal() const { return refusal_; }
   // The kUnauthenticated error for a chain that is not accepted.
   Status error() const;
+  // The certificates that were checked, if a later CRL can revoke them.
+  const std::vector<CertificateId>& chain() const { return chain_; }
 
  private:
   void check_names(const CertificateInfo& leaf);
@@ -49,6 +53,7 @@ class Verifier {
   bool checked_leaf_ = false;
   Refusal refusal_ = Refusal::kNone;
   std::string message_;
+  std::vector<CertificateId> chain_;
 };
 
 }  // namespace gatehouse::tls

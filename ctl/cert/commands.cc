@@ -213,9 +213,7 @@ Exit run_revoke(Invocation& in) {
     }
   }
   revoke_predecessors(in, names);
-  in.out.line(
-      "Install the lists on all hosts; with gatehouse-setup, run --bundles first. Open connections "
-      "last until their server restarts.");
+  in.out.line("Install the lists on all hosts; with gatehouse-setup, run --bundles first.");
   return {};
 }
 

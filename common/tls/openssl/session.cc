@@ -108,6 +108,7 @@ int OpenSslSession::on_chain(X509_STORE_CTX* chain, void* /*unused*/) {
   if (!session.context->impl().verifies) return 1;
   const Verifier verdict = verify_chain(chain, session.verifier);
   if (verdict.accepts()) {
+    session.verifier = verdict;
     session.peer->verified = true;
     X509_STORE_CTX_set_error(chain, X509_V_OK);
     return 1;

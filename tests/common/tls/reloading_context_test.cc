@@ -164,6 +164,47 @@ TEST_F(ReloadingContextTest, ANewRevocationListTakesEffect) {
   EXPECT_THAT(refused.server_status.message(), HasSubstr("revoked"));
 }
 
+TEST_F(ReloadingContextTest, ANewRevocationListReachesEstablishedSessionsOfBothSides) {
+  CertificateSpec spec = TestCertificates::server_spec();
+  spec.serial = 41;
+  const TestCertificates::Files server_files = authority_.issue(spec);
+  spec = TestCertificates::client_spec("root");
+  spec.serial = 42;
+  const TestCertificates::Files client_files = authority_.issue(spec);
+  options_.cert_file = server_files.cert_file;
+  options_.key_file = server_files.key_file;
+  options_.client_auth = ClientAuth::kRequire;
+  options_.trusted_ca_file = authority_.ca_file();
+  options_.crl_file = authority_.revocation_list({7});
+  ClientOptions client = client_options(authority_);
+  client.cert_file = client_files.cert_file;
+  client.key_file = client_files.key_file;
+  client.crl_file = options_.crl_file;
+  const auto listening = open(options_);
+  const std::unique_ptr<ReloadingContext> dialing = *ReloadingContext::client(client);
+  listening->reload_with(*dialing);
+
+  std::vector<std::string> revoked;
+  const auto follow = [&](Session& session) {
+    session.on_revocation([&](const Status& why) { revoked.push_back(why.message()); });
+  };
+  SessionPair established(dialing->current(), listening->current());
+  SessionPair late(dialing->current(), listening->current());
+  established.pump();
+  follow(*established.client);
+  follow(*established.server);
+  replace(options_.crl_file, authority_.revocation_list({7, 8}));
+  EXPECT_TRUE(changed(*listening));
+  EXPECT_TRUE(revoked.empty());
+
+  replace(options_.crl_file, authority_.revocation_list({41, 42}));
+  EXPECT_TRUE(changed(*listening));
+  EXPECT_THAT(revoked, ::testing::ElementsAre(HasSubstr("number 2a"), HasSubstr("number 29")));
+  late.pump();  // its handshake still uses the first list
+  follow(*late.server);
+  EXPECT_EQ(revoked.size(), 3U);
+}
+
 TEST_F(ReloadingContextTest, EveryTruncatedRevocationListIsAnError) {
   const std::string pem = read_whole_file(authority_.revocation_list({7, 42}));
   const std::string bytes = der_blocks(pem, "X509 CRL").at(0);
