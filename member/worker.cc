@@ -37,8 +37,15 @@ api::WatchContext watch_context(const WorkerOptions& options, const replica::Pro
     const Result<api::Identity> who = callers.identify(call);
     return who.ok() ? callers.users().check_read(who->caller(), key, range_end) : who.status();
   };
-  context.caught_up = [&progress] { return progress.published.load(); };
-  context.auth_enabled = [&callers] { return callers.users().enabled(); };
+  context.access_version = [&callers] { return callers.users().access_version(); };
+  context.user_of = [&callers](const rpc::ServerCall& call) {
+    const Result<api::Identity> who = callers.identify(call);
+    return who.ok() ? who->name : std::string();
+  };
+  context.may_continue = [&callers](const etcd::AccessGrant& grant, std::string_view key,
+                                    std::string_view range_end) {
+    return callers.users().may_still_read(grant.user, grant.version, key, range_end);
+  };
   context.has_leader = [&progress] { return progress.leader != 0; };
   context.refusal = [&progress] {
     return progress.damage.refuses_clients ? progress.damage.error() : Status();

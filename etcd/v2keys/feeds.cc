@@ -3,10 +3,22 @@
 #include <algorithm>
 #include <map>
 
+#include "etcd/access/credentials.h"
 #include "etcd/v2keys/clock.h"
 #include "etcd/v2keys/store_watch.h"
 
 namespace gatehouse::v2keys {
+
+namespace {
+
+std::string caller_key(const rpc::CallOptions& options) {
+  static const env::PeerInfo no_certificate{};
+  const etcd::Credentials credentials = etcd::credentials_of(
+      options.metadata, options.peer != nullptr ? *options.peer : no_certificate);
+  return std::to_string(static_cast<int>(credentials.kind)).append(credentials.value);
+}
+
+}  // namespace
 
 // One watch and who shares it.
 class Feed final : private StoreWatch::Reader {
@@ -15,11 +27,13 @@ class Feed final : private StoreWatch::Reader {
        const rpc::CallOptions& options)
       : feeds_(feeds),
         layout_(layout),
+        caller_(caller_key(options)),
         position_(from - 1),
         watch_(store, options, layout, from, *this) {}
 
   // The last revision that it has begun to read, or the one before its first.
   int64_t position() const { return position_; }
+  const std::string& caller() const { return caller_; }
   bool empty() const { return waiters_.empty(); }
   bool busy() const { return busy_; }
   bool within_revision() const { return !kept_.changes.empty(); }
@@ -146,6 +160,7 @@ class Feed final : private StoreWatch::Reader {
 
   Feeds& feeds_;
   const Layout& layout_;
+  const std::string caller_;
   Waiters waiters_;  // by their paths
   int64_t position_;
   Kept kept_;
@@ -158,15 +173,15 @@ Feeds::Feeds(rpc::CallTarget& store, const Layout& layout) : store_(store), layo
 Feeds::~Feeds() = default;
 
 int64_t Feeds::join(Waiter& waiter, int64_t from, int64_t now, const rpc::CallOptions& options) {
+  std::vector<std::unique_ptr<Feed>>& feeds = by_caller_[caller_key(options)];
   Feed* feed = nullptr;
-  for (const auto& each : feeds_) {
+  for (const auto& each : feeds) {
     if (from != 0 && each->position() >= from) continue;
     if (feed == nullptr || each->position() > feed->position()) feed = each.get();
   }
   if (feed == nullptr) {
     const int64_t start = from == 0 ? now + 1 : std::min(from, now + 1);
-    feed =
-        feeds_.emplace_back(std::make_unique<Feed>(*this, store_, layout_, start, options)).get();
+    feed = feeds.emplace_back(std::make_unique<Feed>(*this, store_, layout_, start, options)).get();
   }
   const int64_t index = std::max(now, feed->position());
   waiter.from_ = from == 0 ? index + 1 : from;
@@ -182,7 +197,7 @@ void Feeds::leave(Waiter& waiter) {
 }
 
 void Feeds::settle(Feed& feed) {
-  for (const auto& other : feeds_) {
+  for (const auto& other : by_caller_.at(feed.caller())) {
     if (other.get() != &feed && other->position() == feed.position() && !other->within_revision()) {
       feed.move_waiters_to(*other);
       break;
@@ -192,10 +207,12 @@ void Feeds::settle(Feed& feed) {
 }
 
 std::unique_ptr<Feed> Feeds::remove(const Feed& feed) {
-  const auto found = std::find_if(feeds_.begin(), feeds_.end(),
+  std::vector<std::unique_ptr<Feed>>& feeds = by_caller_.at(feed.caller());
+  const auto found = std::find_if(feeds.begin(), feeds.end(),
                                   [&](const auto& each) { return each.get() == &feed; });
   std::unique_ptr<Feed> removed = std::move(*found);
-  feeds_.erase(found);
+  feeds.erase(found);
+  if (feeds.empty()) by_caller_.erase(removed->caller());
   return removed;
 }
 

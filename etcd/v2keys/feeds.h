@@ -1,11 +1,13 @@
 // Feeds: brings events to who waits for them. Waiters share watches of v3: who wants old events
-// gets one of its own, which is given up as soon as it has caught up with another.
+// gets one of its own, which is given up as soon as it has caught up with another. Only waiters with
+// the same credentials share one, because a member cancels a watch when its user loses access.
 //
 // Thread: the store's.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -54,13 +56,10 @@ class Feeds {
 
   // Brings events from revision `from` on, 0 being the next, to the waiter until it leaves. The
   // store is known to be at `now`, or further: returns the last revision of which events can have
-  // been missed. `options` are those of the watch, should it need one: whoever joins may read all
-  // that it brings, which has been asked before.
+  // been missed. `options` are those of the watch, should it need one.
   int64_t join(Waiter& waiter, int64_t from, int64_t now, const rpc::CallOptions& options);
   // Without effect on one that has left, or whose feed has ended.
   void leave(Waiter& waiter);
-
-  size_t watches() const { return feeds_.size(); }
 
  private:
   friend class Feed;
@@ -70,7 +69,7 @@ class Feeds {
 
   rpc::CallTarget& store_;
   const Layout& layout_;
-  std::vector<std::unique_ptr<Feed>> feeds_;
+  std::map<std::string, std::vector<std::unique_ptr<Feed>>> by_caller_;
 };
 
 }  // namespace gatehouse::v2keys

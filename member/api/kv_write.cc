@@ -1,4 +1,5 @@
 // KV.Put, DeleteRange, Txn and Compact.
+#include <algorithm>
 #include <memory>
 #include <span>
 #include <string>
@@ -6,6 +7,7 @@
 
 #include "common/base/client_memory.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/access_grant.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "member/api/long_read.h"
@@ -240,6 +242,7 @@ class Txn final : public Unary {
       if (!try_precheck(status)) return load_records([this] { on_readable(); });
       return status.ok() ? propose_within_budget() : fail(status);
     }
+    if (asks_for_grant()) access_version_ = context().callers.users().access_version();
     const Status allowed = authorize();
     if (!allowed.ok()) return fail(allowed);
     const Result<size_t> cost = sort_cost(context(), txn_);
@@ -267,7 +270,29 @@ class Txn final : public Unary {
     if (!status.ok() || found.pending == nullptr) {
       account(status, found.fields, {}, found.fields.size());
     }
+    if (status.ok() && access_version_ != 0) send_grant();
     status.ok() ? answer_kv(std::move(found), /*is_txn=*/true) : fail(status);
+  }
+
+  // With a range, so that only those who may read it can ask about other users.
+  bool asks_for_grant() {
+    return txn_.compare_size() + txn_.success_size() == 0 && txn_.failure_size() > 0 &&
+           std::ranges::all_of(txn_.failure(), &etcdserverpb::RequestOp::has_request_range) &&
+           rpc::find(call().metadata(), etcd::kAskGrantKey);
+  }
+
+  void send_grant() {
+    etcd::AccessGrant grant{access_version_, caller().name};
+    if (const auto earlier =
+            etcd::decode_grant(*rpc::find(call().metadata(), etcd::kAskGrantKey))) {
+      const bool holds = std::ranges::all_of(txn_.failure(), [&](const auto& operation) {
+        const etcdserverpb::RangeRequest& read = operation.request_range();
+        return context().callers.users().may_still_read(earlier->user, earlier->version, read.key(),
+                                                        read.range_end());
+      });
+      grant.user = holds ? earlier->user : "";
+    }
+    call().send_initial_metadata({{std::string(etcd::kGrantKey), etcd::encode_grant(grant)}});
   }
 
   void on_planned(std::string_view fields, const KvResponse& response) override {
@@ -300,6 +325,7 @@ class Txn final : public Unary {
   bool loaded_ = false;
   TxnWeight weight_;
   client_memory::Hold operations_;
+  uint64_t access_version_ = 0;  // before the caller was authorized, if it asks for a grant
   uint64_t began_us_ = 0;
   uint64_t start_us_ = 0;  // of reading the store
 };

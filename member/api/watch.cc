@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
 #include "common/base/client_memory.h"
@@ -18,7 +19,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-constexpr uint64_t kRefusalPollMs = 500;
+constexpr uint64_t kWatchPollMs = 500;
 // One turn of a busy member can fill the send window of a fast client. Parking its watchers would
 // make them read the same events from the store, so the window stretches while memory is plentiful.
 constexpr size_t kMaxBurstBytes = size_t{2} << 20;
@@ -63,14 +64,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
     } else {
       stream_.emplace(service_.group_, static_cast<watch::WatchSink&>(*this));
       if (wants_leader_) service_.watch_leader();
-      if (service_.context_.refusal && !service_.refusal_timer_.armed()) {
-        service_.refusal_timer_.arm(kRefusalPollMs);
-      }
-    }
-    if (!service_.context_.caught_up() && !service_.context_.auth_enabled()) {
-      end_unauthorized_ = std::make_unique<env::Timer>(call.executor(), [this] {
-        if (open()) finish(unavailable("gatehouse: authentication was enabled; watch again"));
-      });
+      if (!service_.poll_timer_.armed()) service_.poll_timer_.arm(kWatchPollMs);
     }
   }
 
@@ -89,6 +83,27 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
     finish(etcd::errors::kStopped.status());
   }
   bool open() const { return stream_.has_value(); }
+
+  // Ends what may not continue at this access version.
+  void review_access(uint64_t version) {
+    if (!stream_ || stream_->watchers() == 0) return;
+    etcd::AccessGrant grant = grant_;
+    if (etcd::requires_user(version)) {
+      // Credentials are ignored while authentication is disabled.
+      if (grant.user.empty()) grant = {version, service_.context_.user_of(call_)};
+      if (grant.user.empty()) {
+        return finish(unavailable("gatehouse: authentication was enabled; watch again"));
+      }
+      std::vector<int64_t> lost;
+      for (const auto& [id, watcher] : stream_->all()) {
+        if (!service_.context_.may_continue(grant, watcher->range->key, watcher->range->end)) {
+          lost.push_back(id);
+        }
+      }
+      for (const int64_t id : lost) stream_->cancel(id, etcd::kPermissionLost);
+    }
+    set_grant({version, std::move(grant.user)});
+  }
 
   void tell(debug::Part& part) const {
     if (!stream_) return;
@@ -115,6 +130,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
 
   // rpc::ServerHandler
   void on_message(std::string_view bytes) override {
+    service_.review_access();  // a new watcher is granted at the same version as the others
     if (!stream_) return;
     const uint64_t begun = call_.executor().now_us();
     pb::WatchRequest message;
@@ -174,11 +190,12 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   }
 
   // The watcher group is calling, so the stream cannot be destroyed here.
-  bool ending() {
-    if (end_aborted_) return true;
-    if (!end_unauthorized_) return false;
-    if (!end_unauthorized_->armed() && service_.context_.auth_enabled()) end_unauthorized_->arm(0);
-    return end_unauthorized_->armed();
+  bool ending() const { return end_aborted_ != nullptr; }
+
+  void set_grant(etcd::AccessGrant grant) {
+    if (grant == grant_) return;
+    grant_ = std::move(grant);
+    if (wants_grants_) stream_->send(etcd::encode_grant_notice(grant_));
   }
 
   void resume_reading() {
@@ -219,6 +236,9 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
         stream_->refuse(long_form(may));
         return;
       }
+      if (stream_->watchers() == 0) {
+        set_grant({service_.access_version_, service_.context_.user_of(call_)});
+      }
     }
     stream_->create(std::move(request));
   }
@@ -226,21 +246,27 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   rpc::ServerCall& call_;
   WatchService& service_;
   const bool wants_leader_;
+  const bool wants_grants_ = rpc::find(call_.metadata(), etcd::kAskGrantKey).has_value();
   const std::list<WatchCall*>::iterator place_;
+  etcd::AccessGrant grant_;                   // of all its watchers
   std::optional<watch::WatchStream> stream_;  // until the call has ended
   bool reading_paused_ = false;
   size_t burst_bytes_ = 0;  // sent since the window last had room
   uint64_t burst_ends_ms_ = 0;
-  std::unique_ptr<env::Timer> end_unauthorized_;  // see WatchContext::caught_up
   std::unique_ptr<env::Timer> end_aborted_;
 };
 
 WatchService::WatchService(watch::WatchGroup& group, WatchContext context)
     : group_(group),
       context_(std::move(context)),
-      leader_timer_(group.executor(), [this] { look_at_leader(); }) {}
+      leader_timer_(group.executor(), [this] { look_at_leader(); }) {
+  group_.before_events([this] { review_access(); });
+}
 
-WatchService::~WatchService() { CHECK(streams_.empty()); }
+WatchService::~WatchService() {
+  CHECK(streams_.empty());
+  group_.before_events(nullptr);
+}
 
 void WatchService::tell(debug::Part& part) const {
   for (const WatchCall* call : streams_) call->tell(part);
@@ -249,15 +275,22 @@ void WatchService::tell(debug::Part& part) const {
 void WatchService::shut_down() {
   stopped_ = true;
   leader_timer_.cancel();
-  refusal_timer_.cancel();
+  poll_timer_.cancel();
   group_.deliver_pending();
   for (WatchCall* call : streams_) call->shut_down();
 }
 
-void WatchService::poll_refusal() {
+void WatchService::review_access() {
+  const uint64_t version = context_.access_version();
+  if (std::exchange(access_version_, version) == version) return;
+  for (WatchCall* call : streams_) call->review_access(version);
+}
+
+void WatchService::poll() {
   if (streams_.empty()) return;
-  refusal_timer_.arm(kRefusalPollMs);
-  const Status refusal = context_.refusal();
+  poll_timer_.arm(kWatchPollMs);
+  review_access();  // even if no event follows
+  const Status refusal = context_.refusal ? context_.refusal() : Status();
   if (refusal.ok()) return;
   for (WatchCall* call : streams_) {
     if (call->open()) call->finish(refusal);

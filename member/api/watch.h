@@ -5,17 +5,24 @@
 // Unavailable "etcdserver: server stopped" on shut_down(); a message that is no WatchRequest
 // (Internal). Half-close does not end it. What is wrong with one creation ends no stream: the
 // client gets a frame (member/watch/stream.h).
+//
+// Unlike etcd, a member checks all watchers again after each change of users, roles or `auth
+// enable`, before any later event. A watcher whose user may no longer read its range is canceled.
+// The token is not checked again, so its expiry cancels nothing. A stream that began without a user
+// ends with Unavailable, after which a client that has credentials logs in and resumes.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <string>
 #include <string_view>
 
 #include "common/base/status.h"
 #include "common/debug/part.h"
 #include "common/env/executor.h"
 #include "common/rpc/server.h"
+#include "etcd/access_grant.h"
 #include "member/watch/group.h"
 
 namespace gatehouse::api {
@@ -30,12 +37,18 @@ struct WatchContext {
   std::function<Status(const rpc::ServerCall& call, std::string_view key,
                        std::string_view range_end)>
       may_watch;
+  // See etcd/access_grant.h.
+  std::function<uint64_t()> access_version = [] { return etcd::access_version(1, false); };
+  // The caller's name; empty if it has no valid credentials, or authentication is disabled.
+  std::function<std::string(const rpc::ServerCall& call)> user_of = [](const rpc::ServerCall&) {
+    return std::string();
+  };
+  // Whether the user of an earlier grant may read the range now.
+  std::function<bool(const etcd::AccessGrant& grant, std::string_view key,
+                     std::string_view range_end)>
+      may_continue;
   std::function<bool()> has_leader;  // null: always
   uint64_t election_timeout_ms = 1000;
-  // A member that has not caught up since its start may wrongly believe that authentication is
-  // disabled. A stream that began then ends with Unavailable once authentication is enabled.
-  std::function<bool()> caught_up = [] { return true; };
-  std::function<bool()> auth_enabled = [] { return false; };
   // An error ends all streams within a second. Null: never.
   std::function<Status()> refusal;
   // If so, a watcher whose events are damaged is canceled. Otherwise its stream ends with
@@ -67,17 +80,19 @@ class WatchService {
 
   void watch_leader();
   void look_at_leader();
-  void poll_refusal();
+  void poll();
+  void review_access();
 
   watch::WatchGroup& group_;
   const WatchContext context_;
   std::list<WatchCall*> streams_;
   bool stopped_ = false;
+  uint64_t access_version_ = 0;  // at which all watchers were last checked
 
   // While a stream asked for a leader.
   env::Timer leader_timer_;
   int leaderless_ = 0;  // looks in a row that found no leader
-  env::Timer refusal_timer_{group_.executor(), [this] { poll_refusal(); }};  // while it has streams
+  env::Timer poll_timer_{group_.executor(), [this] { poll(); }};  // while it has streams
 };
 
 // The server is one that serves calls of the service's loop only.

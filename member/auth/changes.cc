@@ -76,6 +76,7 @@ Status Store::add_user(backend::Writer& writer, const std::string& name, std::st
   user.row.mutable_options()->set_no_password(no_password);  // written also where it says nothing
   if (!no_password) user.row.set_password(std::move(hash));
   write(writer, user.row);
+  user.added_at = revision() + 1;
   users_.emplace(name, std::move(user));
   next_revision(writer);
   return Status();

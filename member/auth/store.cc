@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/access_grant.h"
 #include "etcd/canonical/stored.h"
 #include "etcd/errors.h"
 #include "member/schema/meta.h"
@@ -93,6 +94,20 @@ void Store::merge_holders_of(std::string_view role) {
   for (auto& [name, user] : users_) {
     if (holds(user.row, role)) merge(user);
   }
+}
+
+uint64_t Store::access_version() const {
+  const ReaderLock lock(mutex_);
+  return etcd::access_version(revision(), enabled());
+}
+
+bool Store::may_still_read(std::string_view user, uint64_t since, std::string_view key,
+                           std::string_view range_end) const {
+  if (!enabled()) return true;
+  const ReaderLock lock(mutex_);
+  const User* found = find(user);
+  if (found == nullptr || found->added_at > etcd::auth_revision_of(since)) return false;
+  return found->is_root || found->readable.allow(key, range_end);
 }
 
 Status Store::check_admin(Caller caller) const {

@@ -50,7 +50,13 @@ class Store {
 
   bool enabled() const { return enabled_.load(std::memory_order_acquire); }
   uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
+  // Both as one number; see etcd/access_grant.h.
+  uint64_t access_version() const;
 
+  // Whether a user who existed at the access version `since` may read the range now. A new user of
+  // the same name is someone else.
+  bool may_still_read(std::string_view user, uint64_t since, std::string_view key,
+                      std::string_view range_end) const;
   // Holds the role root. Which revision the caller is of does not matter.
   Status check_admin(Caller caller) const;
   // Ranges as requests spell them. A request is refused in the order: nobody, old revision, denied.
@@ -110,7 +116,8 @@ class Store {
  private:
   struct User {
     authpb::User row;
-    bool is_root = false;  // holds the role
+    bool is_root = false;   // holds the role
+    uint64_t added_at = 0;  // the revision; 0 if the user was loaded from the database
     KeyRanges readable;
     KeyRanges writable;
   };

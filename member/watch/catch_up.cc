@@ -14,6 +14,7 @@ void WatchGroup::want_step() {
 }
 
 void WatchGroup::step() {
+  if (before_events_) before_events_();
   resume_streams();
   // With one step per turn, watchers would fall further behind whenever turns bring more than that.
   const size_t live_passes = 2 * std::exchange(live_bytes_, 0) / kPassBytes;

@@ -126,6 +126,7 @@ void WatchGroup::on_batch(std::shared_ptr<const WatchFeed::Batch> batch) {
 
 void WatchGroup::on_turn_end() {
   const auto batches = std::exchange(batches_, {});
+  if (before_events_) before_events_();
   if (watchers_ > 0) {
     const uint64_t begun = executor_.now_us();
     const uint64_t events_before = pass_.sent_events();

@@ -28,6 +28,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "common/env/background_pool.h"
@@ -84,6 +85,10 @@ class WatchGroup final : private env::TurnEndHook {
   size_t synced_watchers() const { return synced_->size(); }
   const WatchGroupOptions& options() const { return options_; }
   env::Executor& executor() { return executor_; }
+
+  // `check` runs before events are sent, and after they were written. It may cancel watchers and
+  // destroy streams. Null: none.
+  void before_events(std::function<void()> check) { before_events_ = std::move(check); }
 
   // Delivers the batches that have arrived, without waiting for the end of the turn.
   void deliver_pending() { on_turn_end(); }
@@ -155,6 +160,7 @@ class WatchGroup final : private env::TurnEndHook {
   const WatchMetrics metrics_;
   const std::shared_ptr<WatchFeed::Link> link_;
 
+  std::function<void()> before_events_;
   size_t watchers_ = 0;
   int64_t known_ = 0;
   Index synced_;

@@ -63,6 +63,41 @@ std::string token_of(Session& session, Stub& auth, const std::string& name,
   return token;
 }
 
+void revoke_under_watcher(Session& session, Stub& auth, const std::string& alice,
+                          const std::string& root) {
+  auto kv = pb::KV::NewStub(session.channel());
+  auto watch = pb::Watch::NewStub(session.channel());
+  session.set_metadata("token", alice);
+  auto context = session.context();
+  auto stream = watch->Watch(context.get());
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("foo");
+  stream->Write(request);
+  pb::WatchResponse response;
+  const bool watching = stream->Read(&response) && !response.canceled();
+
+  session.set_metadata("token", root);
+  pb::AuthUserRevokeRoleRequest revoke;
+  revoke.set_name("alice");
+  revoke.set_role("reader");
+  session.call("revoke a watcher's role", auth, &Stub::UserRevokeRole, revoke);
+  pb::PutRequest put;
+  put.set_key("foo");
+  session.call("put after the revocation", *kv, &pb::KV::Stub::Put, put);
+  if (watching && stream->Read(&response)) {
+    response.clear_header();  // a cancellation may precede or follow the put
+    session.record("watch after the revocation", grpc::Status::OK, &response);
+  }
+  context->TryCancel();
+  while (stream->Read(&response)) {
+  }
+  stream->Finish();
+  pb::AuthUserGrantRoleRequest grant;
+  grant.set_user("alice");
+  grant.set_role("reader");
+  session.call("grant the role again", auth, &Stub::UserGrantRole, grant);
+}
+
 void use(Session& session, Stub& auth) {
   auto kv = pb::KV::NewStub(session.channel());
   auto watch = pb::Watch::NewStub(session.channel());
@@ -104,7 +139,7 @@ void use(Session& session, Stub& auth) {
   watch_as("alice", "foo");
   watch_as("alice", "bar");
   session.call("user list as alice", auth, &Stub::UserList, pb::AuthUserListRequest());
-  session.set_metadata("token", root);
+  revoke_under_watcher(session, auth, alice, root);
   read_and_write("root");
   pb::AuthUserChangePasswordRequest change;
   change.set_name("alice");

@@ -57,8 +57,12 @@ struct WatchServiceTest : ::testing::Test {
       return may;
     };
     context.has_leader = [this] { return leader; };
-    context.caught_up = [this] { return caught_up; };
-    context.auth_enabled = [this] { return auth_enabled; };
+    context.access_version = [this] { return version; };
+    context.user_of = [this](const rpc::ServerCall&) { return user; };
+    context.may_continue = [this](const etcd::AccessGrant& grant, std::string_view key,
+                                  std::string_view) {
+      return grant.user == "alice" && key != revoked_key;
+    };
     context.election_timeout_ms = 1000;
     service = std::make_unique<WatchService>(*rig.group, context);
     add_watch(server, *service);
@@ -67,28 +71,83 @@ struct WatchServiceTest : ::testing::Test {
 
   Rig rig;
   bool leader = true;
-  bool caught_up = true;
-  bool auth_enabled = false;
+  uint64_t version = etcd::access_version(1, false);
+  std::string user;
+  std::string revoked_key;
   Status may;
   std::vector<std::string> asked;
   rpc::Server server;
   std::unique_ptr<WatchService> service;
 };
 
-TEST_F(WatchServiceTest, AStreamFromBeforeCatchingUpEndsWhenAuthenticationIsEnabled) {
-  Call early;
-  Call late;
-  for (Call* call : {&early, &late}) {
-    caught_up = call == &late;
-    start(*call);
-    call->create("k");
-  }
-  auth_enabled = true;
+TEST_F(WatchServiceTest, AnAnonymousStreamEndsWhenAuthenticationIsEnabled) {
+  Call call;
+  start(call);
+  call.create("k");
+  version = etcd::access_version(1, true);
   rig.store.put("k", "secret");
   rig.publish();
   rig.sim.advance(1);
-  EXPECT_EQ(early.stream.sent.find("secret"), std::string::npos);
-  EXPECT_NE(late.stream.sent.find("secret"), std::string::npos) << "as in etcd";
+  EXPECT_EQ(call.stream.sent.find("secret"), std::string::npos);
+  EXPECT_TRUE(call.stream.ended);
+}
+
+TEST_F(WatchServiceTest, CredentialsThatWereIgnoredCountOnceAuthenticationIsEnabled) {
+  Call call;
+  start(call);
+  call.create("k");
+  version = etcd::access_version(1, true);
+  user = "alice";
+  rig.store.put("k", "secret");
+  rig.publish();
+  rig.sim.advance(1);
+  EXPECT_NE(call.stream.sent.find("secret"), std::string::npos);
+}
+
+TEST_F(WatchServiceTest, OnlyTheWatcherThatLostItsPermissionIsCanceledBeforeTheNextEvent) {
+  version = etcd::access_version(1, true);
+  user = "alice";
+  Call call;
+  call.stream.head.headers.add(etcd::kAskGrantKey, "true");
+  start(call);
+  call.create("lost");
+  call.create("kept");
+  auto frames = call.frames();
+  ASSERT_EQ(frames.size(), 3U);
+  EXPECT_EQ(etcd::decode_grant(frames[0].cancel_reason()), (etcd::AccessGrant{version, "alice"}));
+
+  user.clear();  // the token has expired
+  revoked_key = "lost";
+  version = etcd::access_version(2, true);
+  rig.store.put("lost", "secret");
+  rig.store.put("kept", "v");
+  rig.publish();
+  rig.sim.advance(1);
+  frames = call.frames();
+  ASSERT_EQ(frames.size(), 3U);
+  EXPECT_TRUE(frames[0].canceled() && frames[0].watch_id() == 0);
+  EXPECT_EQ(frames[0].cancel_reason(), etcd::kPermissionLost);
+  EXPECT_EQ(frames[1].watch_id(), etcd::kGrantWatchId);
+  EXPECT_EQ(etcd::decode_grant(frames[1].cancel_reason()), (etcd::AccessGrant{version, "alice"}));
+  EXPECT_EQ(frames[2].events(0).kv().key(), "kept");
+}
+
+TEST_F(WatchServiceTest, AnIdleOrLaggingWatcherIsCanceledToo) {
+  version = etcd::access_version(1, true);
+  user = "alice";
+  rig.store.put("lagging", "secret");
+  rig.publish();
+  Call call;
+  start(call);
+  for (const std::string key : {"idle", "lagging"}) {
+    call.create(key, "", key == "idle" ? 0 : 1);
+    revoked_key = key;
+    version += 2;
+    rig.sim.advance(500);
+    const auto frames = call.frames();
+    ASSERT_EQ(frames.size(), 2U) << key;
+    EXPECT_TRUE(frames[1].canceled()) << key;
+  }
 }
 
 TEST_F(WatchServiceTest, EventsFlowOnAfterHalfClose) {
