@@ -10,6 +10,7 @@
 
 #include "common/codec/proto_fields.h"
 #include "common/env/executor.h"
+#include "etcd/access_grant.h"
 #include "etcd/client/requests.h"
 #include "etcd/fields.h"
 #include "etcd/history.h"
@@ -31,6 +32,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
         progress_timer_(upstream.executor(), [this] { send_progress_request(); }) {
     rpc::CallOptions options;
     options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
+    options.metadata.emplace_back(etcd::kAskGrantKey, "true");
     // A member without a leader then ends the stream, and the feeds find another. They could not
     // with borrowed credentials, which may have expired.
     if (caller_.own) options.metadata.emplace_back("hasleader", "true");
@@ -48,6 +50,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     const int64_t id = next_id_++;
     watches_.emplace(id, Watch{.handler = &handler,
                                .on_backlog = request.on_backlog,
+                               .on_access_version = request.on_access_version,
                                .history_id = request.history_id,
                                .earlier_requests = unanswered_});
     creations_.push_back(id);
@@ -82,6 +85,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   struct Watch {
     rpc::ClientHandler* handler;
     std::function<void(bool)> on_backlog;
+    std::function<void(uint64_t)> on_access_version;
     uint64_t history_id;
     // The responses to requests that preceded the watch can follow its creation without covering
     // it. Their revisions do not exceed that of the creation.
@@ -144,11 +148,24 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
           {{StatusCode::kFailedPrecondition, "the member has another history"}, {}});
     }
     found->second.created_revision = head.revision;
+    if (!head.canceled) announce_access_version(found->second);
     recipients_.push_back(id);
+  }
+
+  void announce_access_version(const Watch& watch) const {
+    if (watch.on_access_version) watch.on_access_version(access_version_);
+  }
+
+  void on_grant(std::string_view encoded) {
+    access_version_ = etcd::decode_grant(encoded).value_or(etcd::AccessGrant()).version;
+    for (const auto& [id, watch] : watches_) {
+      if (watch.created_revision != 0) announce_access_version(watch);
+    }
   }
 
   void route(const etcd::WatchResponseHead& head) {
     recipients_.clear();
+    if (head.watch_id == etcd::kGrantWatchId) return on_grant(head.cancel_reason);
     if (head.created) return route_creation(head);
     if (head.watch_id == etcd::kNoWatchId) return route_progress(head.revision);
     recipients_.push_back(head.watch_id);
@@ -194,6 +211,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   size_t unanswered_ = 0;  // progress requests, including those that the member has ignored
   std::optional<size_t> ahead_of_progress_;  // bytes received while an answer is awaited
   std::optional<uint64_t> history_id_;       // none from etcd; 0 until the member knows its own
+  uint64_t access_version_ = 0;
 
   bool in_message_ = false;
   std::vector<int64_t> recipients_;  // of the current message

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/access_grant.h"
 #include "etcd/key_value.h"
 
 namespace gatehouse::mirror {
@@ -66,6 +67,9 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   auto view = std::make_shared<const View>(View{revision, tree_});
   const MutexLock lock(mutex_);
   if (new_history) ++history_;
+  if (new_history) anonymous_revision_ = 0;
+  access_version_ = 0;
+  last_deletion_ = revision;
   while (!steps_.empty()) drop_oldest_step();
   oldest_ = revision;
   oldest_tree_ = tree_;
@@ -135,6 +139,7 @@ void Store::erase(int64_t revision, EntryRef tombstone) {
   Step& step = pending(revision);
   const EntryRef replaced = tree_.erase(tombstone->key());
   if (!replaced) return;
+  last_deletion_ = revision;
   record_bytes_ -= bytes_of(replaced);
   EntryRef previous = before_step(step, tombstone->key(), replaced);
   record(step, {true, std::move(tombstone), std::move(previous)}, replaced);
@@ -222,6 +227,36 @@ std::optional<Tree> Store::at(int64_t revision) const {
   if (revision > view_->revision) return std::nullopt;
   auto after = first_from(steps_, revision + 1);
   return after == steps_.begin() ? oldest_tree_ : (*std::prev(after))->tree;
+}
+
+bool Store::unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range) const {
+  const auto is_old = [revision](const Entry& entry) {
+    return entry.revisions().modified <= revision;
+  };
+  if (range.point()) {
+    if (const Entry* const entry = tree.find(range.key)) return is_old(*entry);
+  }
+  bool unchanged = true;
+  if (const std::optional<Tree> before = at(revision)) {
+    before->part(range).diff(tree.part(range), [&](const Entry&, bool) { unchanged = false; });
+    return unchanged;
+  }
+  if (last_deletion_.load() > revision) return false;
+  tree.visit(range, [&](const Entry& entry) { return unchanged = is_old(entry); });
+  return unchanged;
+}
+
+void Store::set_access_version(uint64_t version) {
+  if (version == access_version()) return;
+  // What the store has already may be newer than what this member has applied.
+  announced_after_ = revision();
+  access_version_ = version;
+}
+
+bool Store::permission_holds(uint64_t granted_version, int64_t revision) const {
+  const uint64_t version = access_version();
+  return version != 0 && revision > announced_after_.load() &&
+         etcd::still_holds(granted_version, version);
 }
 
 bool Store::steps(int64_t from, size_t limit,

@@ -31,6 +31,7 @@
 
 #include "common/base/client_memory.h"
 #include "common/base/mutex.h"
+#include "common/base/raise.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::mirror {
@@ -117,6 +118,22 @@ class Store {
   // The last of these since reset(). What was before an event is not told where that is older.
   int64_t compacted() const;
 
+  // --- What a permission covers. Any thread, but set_access_version() is the feed's.
+
+  // Whether `range` has the same keys and values in `tree` as it had at `revision`. False if that is
+  // not known. `tree` is this store's, of a later revision.
+  bool unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range) const;
+  // The feed's member has announced this version (etcd/access_grant.h) for the events that follow.
+  // 0: it announces none, and lets watchers continue whatever happens to their permissions.
+  void set_access_version(uint64_t version);
+  uint64_t access_version() const { return access_version_.load(); }
+  // Whether the announcements show that a permission of this version still held at `revision`,
+  // which has been published. An anonymous client has version 0.
+  bool permission_holds(uint64_t granted_version, int64_t revision) const;
+  // A member has answered an anonymous request at this revision.
+  void note_anonymous_access(int64_t revision) { raise(anonymous_revision_, revision); }
+  int64_t anonymous_revision() const { return anonymous_revision_.load(); }
+
   // A cursor is the lowest revision that a reader still needs. Steps from there on survive a
   // compaction, though not the limits of the window.
   using Cursor = std::atomic<int64_t>;
@@ -152,6 +169,10 @@ class Store {
   std::atomic<int64_t> revision_{0};
   std::atomic<int64_t> replaced_revision_{0};
   std::atomic<uint64_t> history_{0};
+  std::atomic<int64_t> last_deletion_{0};  // no key has been deleted after this revision
+  std::atomic<uint64_t> access_version_{0};
+  std::atomic<int64_t> announced_after_{0};  // access_version_ applies to later revisions
+  std::atomic<int64_t> anonymous_revision_{0};
   std::atomic<size_t> published_tree_bytes_{0};
   std::atomic<size_t> window_bytes_{0};   // changes under the mutex
   std::atomic<bool> has_expired_{false};  // some steps may be kept only for a cursor

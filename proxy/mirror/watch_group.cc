@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/access_grant.h"
 
 namespace gatehouse::mirror {
 
@@ -15,6 +16,15 @@ WatchGroup::~WatchGroup() { CHECK(watchers_ == 0); }
 bool WatchGroup::reaches(int64_t start) const {
   if (start == 0) return true;
   return mirror_.verified() && start > mirror_.store.horizon();
+}
+
+bool WatchGroup::admits(uint64_t access_version) const {
+  return etcd::still_holds(access_version, mirror_.store.access_version());
+}
+
+// Only events up to known_ are sent, and every change of access before them has been announced.
+bool WatchGroup::can_send(const Watcher& watcher) const {
+  return admits(watcher.access_version) && watcher.owner->can_send();
 }
 
 int64_t WatchGroup::position(const Watcher& watcher) const {
@@ -76,7 +86,7 @@ void WatchGroup::remove(Watcher& watcher) {
 void WatchGroup::fall_behind(Watcher& watcher, int64_t next) {
   watcher.next = next;
   lowest_next_ = std::min(lowest_next_, next);
-  watcher.parked = !watcher.owner->can_send() || next > watcher.owner->ceiling();
+  watcher.parked = !can_send(watcher) || next > watcher.owner->ceiling();
   std::list<Watcher*>& there = watcher.parked ? parked_ : behind_;
   watcher.place = there.insert(there.end(), &watcher);
   if (!watcher.parked) want_step();
@@ -212,7 +222,7 @@ void WatchGroup::flush() {
       for (etcd::IndexedWatcher* each : shaped.watchers) {
         Watcher& watcher = static_cast<Watcher&>(*each);
         if (!large && watcher.next > frames_.last_revision()) continue;
-        if (!large && watcher.owner->can_send() && header_revision_ <= watcher.owner->ceiling()) {
+        if (!large && can_send(watcher) && header_revision_ <= watcher.owner->ceiling()) {
           deliver(watcher);
         } else {
           watcher.next = std::max(watcher.next, frames_.first_revision());
@@ -265,13 +275,13 @@ void WatchGroup::step_behind() {
   auto it = behind_.begin();
   for (size_t left = std::min(kBehindPerTurn, behind_.size()); left > 0; --left) {
     Watcher& watcher = **it++;
-    const bool can_send = watcher.owner->can_send();
-    if (can_send && watcher.next <= oldest) {
+    const bool ready = can_send(watcher);
+    if (ready && watcher.next <= oldest) {
       out.push_back(&watcher);
       continue;
     }
     behind_.erase(watcher.place);
-    if (can_send && catch_up(watcher)) {
+    if (ready && catch_up(watcher)) {
       index_.add(watcher);
     } else {
       fall_behind(watcher, watcher.next);

@@ -9,6 +9,9 @@
 // Whose place the window has left is given back to its owner, and so are all when the mirror goes
 // (WatchOwner::on_left): a member still has what it has not had.
 //
+// A watcher is also parked while it is not admitted: users or roles have changed since a member
+// permitted it, and its owner has to ask again.
+//
 // An event is encoded once for all watchers of a range that want it in the same shape; a response
 // is a few bytes in front of such events. Watchers of a large revision fall behind instead, and
 // each is sent the revision at its client's pace (large_response.h).
@@ -68,6 +71,7 @@ struct Watcher : etcd::IndexedWatcher {
   bool fragment = false;
   bool progress_notify = false;
   bool got_events = false;  // since the last tick
+  uint64_t access_version = 0;  // at which it was last permitted; see etcd/access_grant.h
 
   // Of the group.
   WatchGroup* group = nullptr;
@@ -101,6 +105,8 @@ class WatchGroup {
   // Whether a watcher may begin at this revision; 0: at the next. Not where the cluster was
   // compacted: releases differ in which deletions of that very revision they still tell.
   bool reaches(int64_t start) const;
+  // Whether a watcher that was permitted at this access version may get events.
+  bool admits(uint64_t access_version) const;
   // reaches() holds of its start. Returns the revision for its created frame; sends nothing.
   int64_t add(Watcher& watcher);
   void remove(Watcher& watcher);
@@ -117,6 +123,7 @@ class WatchGroup {
  private:
   // If the store has another history by now, voids the position of every watcher and returns true.
   bool follow_history();
+  bool can_send(const Watcher& watcher) const;
   void deliver_live();
   // All synced watchers get a place of their own: `next`, or where they begin if that is later.
   void all_fall_behind(int64_t next);

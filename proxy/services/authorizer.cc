@@ -35,7 +35,9 @@ std::string_view credentials_of(const rpc::Metadata& metadata) {
   return text;
 }
 
-std::string encode_question(const KeyRange& range, bool serializable) {
+}  // namespace
+
+std::string encode_permission_check(const KeyRange& range, bool serializable) {
   std::string read;
   codec::append_bytes_field(read, fields::RangeRequest::kKey, range.key);
   if (!range.end.empty())
@@ -49,12 +51,21 @@ std::string encode_question(const KeyRange& range, bool serializable) {
   return transaction;
 }
 
-}  // namespace
+bool covers(PermittedAt permission, const mirror::Store& store, const mirror::Tree& tree,
+            int64_t revision, const KeyRange& range) {
+  return revision <= permission.revision ||
+         store.permission_holds(permission.access_version, revision) ||
+         store.unchanged_since(permission.revision, tree, range);
+}
 
 struct PermissionQuestion final : Misses::Waiter {
   PermissionQuestion(Authorizer& the_authorizer, Authorizer::Waiter& the_waiter)
       : authorizer(the_authorizer), waiter(the_waiter) {}
 
+  void on_metadata(const rpc::Metadata& initial) override {
+    const std::string_view encoded = rpc::find(initial, etcd::kGrantKey).value_or("");
+    grant = etcd::decode_grant(encoded).value_or(etcd::AccessGrant());
+  }
   void on_answer(const rpc::CallResult& result, std::string_view response) override {
     authorizer.on_answer(*this, result, response);
   }
@@ -96,6 +107,7 @@ struct PermissionQuestion final : Misses::Waiter {
   std::string asked_key;
   std::string asked_end;
   uint64_t asked_ms = 0;  // no later than the member was
+  etcd::AccessGrant grant;
 };
 
 Authorizer::Waiter::Waiter() = default;
@@ -114,14 +126,17 @@ Authorizer::Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metr
       loans_(loans),
       questions_(upstream, client::kTxn.path, limits, mirror::Reader::kPatienceMs) {}
 
-bool Authorizer::allows(const rpc::Metadata& metadata, const KeyRange& range) {
+std::optional<PermittedAt> Authorizer::allows(const rpc::Metadata& metadata,
+                                              const KeyRange& range) {
   return recent_.knows(credentials_of(metadata), range, /*allowed=*/true, executor_.now_ms());
 }
 
-bool Authorizer::allows_in_outage(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
-                                  const KeyRange& range) {
-  return static_cast<int64_t>(executor_.now_ms()) - mirror.fresh_ms() > kOutageMs &&
-         !upstream_.usable() && has_stale_permission(credentials_of(metadata), range);
+std::optional<PermittedAt> Authorizer::allows_in_outage(const rpc::Metadata& metadata,
+                                                        const mirror::Mirror& mirror,
+                                                        const KeyRange& range) {
+  const bool outage = static_cast<int64_t>(executor_.now_ms()) - mirror.fresh_ms() > kOutageMs &&
+                      !upstream_.usable();
+  return outage ? stale_permission(metadata, range) : std::nullopt;
 }
 
 void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
@@ -131,15 +146,16 @@ void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror
   question.credentials = credentials_of(metadata);
   question.metadata = mirror::credentials_in(metadata);
   question.metadata.emplace_back(usage::kPurpose, "permission check");
+  question.metadata.emplace_back(etcd::kAskGrantKey, "true");
   question.key = range.key;
   question.end = range.end;
   question.serializable = serializable;
   question.automatic = mirror.automatic();
   // A wider question can be refused and audited. That is not worth it for the reader of one key in
   // a mirror that others have caused.
-  const bool wide =
-      !mirror.automatic() || (!mirror.extent().one_key &&
-                              recent_.has_read_more(question.credentials, mirror.range(), range));
+  const bool wide = question.credentials.empty() || !mirror.automatic() ||
+                    (!mirror.extent().one_key &&
+                     recent_.has_read_more(question.credentials, mirror.range(), range));
   question.cut = wide ? mirror.prefix().size() : kAsWanted;
   if (!serializable || !ask_renewal(question)) ask_next(question);
 }
@@ -153,7 +169,7 @@ bool Authorizer::ask_renewal(PermissionQuestion& question) {
   std::string request;
   for (const auto& [id, range] : permissions) {
     question.renewed.push_back(id);
-    request += encode_question(range, /*serializable=*/true);
+    request += encode_permission_check(range, /*serializable=*/true);
   }
   send(question, request);
   return true;
@@ -176,7 +192,7 @@ void Authorizer::choose(PermissionQuestion& question) {
 
 void Authorizer::ask_next(PermissionQuestion& question) {
   choose(question);
-  send(question, encode_question(question.asked(), question.serializable));
+  send(question, encode_permission_check(question.asked(), question.serializable));
 }
 
 void Authorizer::send(PermissionQuestion& question, const std::string& request) {
@@ -191,12 +207,15 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
   const bool unanswered = result.status.code() == StatusCode::kUnavailable ||
                           result.status.code() == StatusCode::kDeadlineExceeded;
   const uint64_t until_ms = question.asked_ms + kValidMs;
+  const etcd::ResponseHeader header =
+      allowed ? mirror::header_of(response) : etcd::ResponseHeader();
+  const PermittedAt at{header.revision, question.grant.version};
   if (allowed && question.renewed.empty()) {
-    recent_.remember(question.credentials, question.asked(), /*allowed=*/true, until_ms);
-    on_allowed(question, question.asked());
+    recent_.remember(question.credentials, question.asked(), /*allowed=*/true, until_ms, at);
+    on_allowed(question, question.asked(), at);
   } else if (allowed) {
-    for (const auto& each : recent_.renew(question.credentials, question.renewed, until_ms)) {
-      on_allowed(question, each.range);
+    for (const auto& each : recent_.renew(question.credentials, question.renewed, until_ms, at)) {
+      on_allowed(question, each.range, at);
     }
   } else if (!unanswered) {
     on_refused(question, result.status);
@@ -208,26 +227,29 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
   }
   const std::unique_ptr<PermissionQuestion> done = std::move(question.waiter.question_);
   if (unanswered && done->serializable &&
-      has_stale_permission(done->credentials, {done->key, done->end})) {
+      (done->credentials.empty() || stale_permission(done->metadata, {done->key, done->end}))) {
     return done->waiter.on_stale_permission();
   }
-  done->waiter.on_authorized(allowed ? mirror::header_of(response) : etcd::ResponseHeader());
+  done->waiter.grant_ = done->grant;
+  done->waiter.on_authorized(header);
 }
 
-bool Authorizer::has_stale_permission(std::string_view credentials, const KeyRange& range) {
-  if (!stale_) return false;
+std::optional<PermittedAt> Authorizer::stale_permission(const rpc::Metadata& metadata,
+                                                        const KeyRange& range) {
+  if (!stale_) return std::nullopt;
   const MutexLock lock(stale_->mutex);
-  return stale_->cache.knows(credentials, range, /*allowed=*/true, executor_.now_ms());
+  return stale_->cache.knows(credentials_of(metadata), range, /*allowed=*/true, executor_.now_ms());
 }
 
-void Authorizer::on_allowed(const PermissionQuestion& question, const KeyRange& range) {
+void Authorizer::on_allowed(const PermissionQuestion& question, const KeyRange& range,
+                            PermittedAt at) {
   // A renewal may include ranges of automatic mirrors, whichever read has caused it.
   if (loans_ != nullptr && (question.automatic || !question.renewed.empty()))
     loans_->lend(question.metadata, range, executor_.now_ms());
   if (!stale_) return;
   const MutexLock lock(stale_->mutex);
   stale_->cache.remember(question.credentials, range, /*allowed=*/true,
-                         question.asked_ms + stale_->max_age_ms);
+                         question.asked_ms + stale_->max_age_ms, at);
 }
 
 void Authorizer::on_refused(const PermissionQuestion& question, const Status& why) {

@@ -10,6 +10,10 @@
 //   serializable   a yes counts for kValidMs, for all that is within its range; it is what the
 //                  member knows by then, and needs no leader, as the read itself
 //
+// A yes covers no key that has changed after its revision, because the permission may have been
+// revoked in between. Only a Gatehouse member can show that it was not (etcd/access_grant.h). An
+// anonymous client is asked for in the same way, because authentication may have been enabled.
+//
 // First it is asked whether the client may read the whole mirror, then the directory below each
 // slash of the key, then what is wanted: the widest yes saves the most questions. What was refused
 // is remembered only for not asking so widely again; it is nobody's answer.
@@ -23,11 +27,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "common/rpc/metadata.h"
+#include "etcd/access_grant.h"
 #include "etcd/key_range.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
@@ -41,9 +47,16 @@ struct PermissionQuestion;
 // Whether the caller's metadata says who it is.
 bool has_credentials(const rpc::Metadata& metadata);
 
+// A TxnRequest that makes a member check the permission for `range`, and read nothing.
+std::string encode_permission_check(const etcd::KeyRange& range, bool serializable);
+
+// Whether a permission covers what `tree`, the store's at `revision`, has in `range`.
+bool covers(PermittedAt permission, const mirror::Store& store, const mirror::Tree& tree,
+            int64_t revision, const etcd::KeyRange& range);
+
 class Authorizer {
  public:
-  // For so long serializable reads go on after a permission was taken back.
+  // For so long, a client whose permission was revoked can still read the values that it could before.
   static constexpr uint64_t kValidMs = 1000;
   static constexpr uint64_t kNarrowMs = 60'000;
   static constexpr size_t kMaxDirectories = 4;
@@ -53,16 +66,21 @@ class Authorizer {
     // From a later turn, once. The caller may read the range as of this header's revision. If that is
     // 0, a member is to be asked for the range itself, and to refuse it in its own words.
     virtual void on_authorized(const etcd::ResponseHeader& header) = 0;
-    // Instead of that, for a serializable read: no member answered, but a stale permission holds.
+    // Instead of that, for a serializable read: no member answered, but a stale permission holds,
+    // or the caller is anonymous.
     virtual void on_stale_permission() { on_authorized({}); }
 
    protected:
     Waiter();
     virtual ~Waiter();
 
+    // Of the last answer. Empty from etcd.
+    const etcd::AccessGrant& grant() const { return grant_; }
+
    private:
     friend class Authorizer;
     std::unique_ptr<PermissionQuestion> question_;
+    etcd::AccessGrant grant_;
   };
 
   // All outlive it. Nobody waits when it is destroyed. `loans` receives the credentials that may
@@ -73,10 +91,13 @@ class Authorizer {
   void set_stale_permissions(std::shared_ptr<StalePermissions> stale) { stale_ = std::move(stale); }
 
   // Whether a member has said yes a moment ago. `metadata` is the caller's.
-  bool allows(const rpc::Metadata& metadata, const etcd::KeyRange& range);
+  std::optional<PermittedAt> allows(const rpc::Metadata& metadata, const etcd::KeyRange& range);
   // Whether the members are known to be unavailable, and a stale permission holds.
-  bool allows_in_outage(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
-                        const etcd::KeyRange& range);
+  std::optional<PermittedAt> allows_in_outage(const rpc::Metadata& metadata,
+                                              const mirror::Mirror& mirror,
+                                              const etcd::KeyRange& range);
+  std::optional<PermittedAt> stale_permission(const rpc::Metadata& metadata,
+                                              const etcd::KeyRange& range);
   // `range` is within the mirror.
   void ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror, const etcd::KeyRange& range,
            bool serializable, Waiter& waiter);
@@ -85,8 +106,7 @@ class Authorizer {
  private:
   friend struct PermissionQuestion;
 
-  bool has_stale_permission(std::string_view credentials, const etcd::KeyRange& range);
-  void on_allowed(const PermissionQuestion& question, const etcd::KeyRange& range);
+  void on_allowed(const PermissionQuestion& question, const etcd::KeyRange& range, PermittedAt at);
   void on_refused(const PermissionQuestion& question, const Status& why);
   // Sets the widest range that has not been refused lately.
   void choose(PermissionQuestion& question);

@@ -57,8 +57,10 @@ void MemberWatches::open() {
   resumption_.on_opened();
   progress_ = {};
   history_ = {};
+  grant_ = {};
   rpc::CallOptions options = onward_options(client_, limits_);
   options.metadata.emplace_back(etcd::kAskHistoryKey, "true");
+  options.metadata.emplace_back(etcd::kAskGrantKey, "true");
   call_ = upstream_.start(client::kWatch.path,
                           {.stream = true, .repeat = upstream::Repeat::kUntilAnswered},
                           std::move(options), *this);
@@ -385,6 +387,9 @@ void MemberWatches::on_message(std::string_view response) {
   progress_.revision = std::max(progress_.revision, head.revision);
   if (head.created) {
     if (!creations_.empty()) on_created(head, response);
+  } else if (head.watch_id == etcd::kGrantWatchId) {
+    grant_ = etcd::decode_grant(head.cancel_reason).value_or(etcd::AccessGrant());
+    owner_.on_member_grant(grant_);
   } else if (head.watch_id == -1) {
     on_progress(head.revision, response);
   } else if (Watched* const found = find_accepted(head.watch_id)) {

@@ -24,6 +24,7 @@
 #include "common/base/client_memory.h"
 #include "common/rpc/client.h"
 #include "common/rpc/server.h"
+#include "etcd/access_grant.h"
 #include "etcd/client/watch_reader.h"
 #include "etcd/history.h"
 #include "etcd/response_header.h"
@@ -52,6 +53,8 @@ class MemberWatches final : private rpc::ClientHandler {
     virtual void on_member_answered(std::optional<int64_t> id) = 0;
     // A member has authorized a new watcher, or one that has left a mirror.
     virtual void on_member_accepted(const WatchCreate& request) = 0;
+    // The member has checked the stream's watchers at a new access version.
+    virtual void on_member_grant(const etcd::AccessGrant& grant) = 0;
     // Before the response that says so is sent.
     virtual void on_member_ended(int64_t id) = 0;
     // An event is about to be sent. An empty key stands for any.
@@ -101,6 +104,8 @@ class MemberWatches final : private rpc::ClientHandler {
   bool reliable() const { return progress_.reliable; }
   // Whether a watcher that the proxy has moved to this member may still be catching up.
   bool resuming() const;
+  // Of the watchers that the member has accepted. Empty from etcd.
+  const etcd::AccessGrant& grant() const { return grant_; }
   // Of the last creation.
   const etcd::ResponseHeader& header() const { return header_; }
 
@@ -218,6 +223,7 @@ class MemberWatches final : private rpc::ClientHandler {
   std::optional<int64_t> cancelling_;  // the client's ID
   etcd::History history_;  // as the current member has reported it
   etcd::ResponseHeader header_;
+  etcd::AccessGrant grant_;
   std::optional<uint64_t> accepted_connection_;  // Upstream::last_connection() at the first watcher
   bool retried_ = false;  // a stream that no member had processed was opened again
   bool waits_ = false;  // for room towards the client

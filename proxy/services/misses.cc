@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/codec/varint.h"
+#include "common/rpc/response_writer.h"
 #include "etcd/client/methods.h"
 #include "etcd/usage/forwarded.h"
 

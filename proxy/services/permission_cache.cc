@@ -12,21 +12,24 @@ PermissionCache::Client* PermissionCache::find(std::string_view credentials) {
   return &clients_.front();
 }
 
-bool PermissionCache::knows(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
-                            uint64_t now_ms) {
+std::optional<PermittedAt> PermissionCache::knows(std::string_view credentials,
+                                                  const etcd::KeyRange& range, bool allowed,
+                                                  uint64_t now_ms) {
   Client* const client = find(credentials);
-  if (client == nullptr) return false;
-  const auto found = std::ranges::find_if(client->known, [&](const Known& known) {
-    if (known.allowed != allowed || known.until_ms <= now_ms) return false;
-    return allowed ? known.range().covers(range) : range.covers(known.range());
-  });
-  if (found == client->known.end()) return false;
+  if (client == nullptr) return std::nullopt;
+  Known* found = nullptr;
+  for (Known& known : client->known) {
+    if (known.allowed != allowed || known.until_ms <= now_ms) continue;
+    if (found != nullptr && known.at.revision <= found->at.revision) continue;
+    if (allowed ? known.range().covers(range) : range.covers(known.range())) found = &known;
+  }
+  if (found == nullptr) return std::nullopt;
   found->used_ms = now_ms;
-  return true;
+  return found->at;
 }
 
 void PermissionCache::remember(std::string_view credentials, const etcd::KeyRange& range,
-                               bool allowed, uint64_t until_ms) {
+                               bool allowed, uint64_t until_ms, PermittedAt at) {
   if (!allowed) revoke(credentials, range);
   if (range.key.size() + range.end.size() > kMaxRangeBytes) return;
   Client* client = find(credentials);
@@ -45,6 +48,7 @@ void PermissionCache::remember(std::string_view credentials, const etcd::KeyRang
     bytes += each.key.size() + each.end.size();
     if (each.allowed != allowed || each.key != range.key || each.end != range.end) continue;
     each.until_ms = each.used_ms = until_ms;
+    each.at = at;
     return;
   }
   // A permission replaces what was known about its parts.
@@ -57,8 +61,8 @@ void PermissionCache::remember(std::string_view credentials, const etcd::KeyRang
     bytes -= known.front().key.size() + known.front().end.size();
     known.erase(known.begin());
   }
-  known.push_back(
-      {std::string(range.key), std::string(range.end), allowed, until_ms, until_ms, next_id_++});
+  known.push_back({std::string(range.key), std::string(range.end), allowed, until_ms, until_ms,
+                   next_id_++, at});
 }
 
 bool PermissionCache::has_read_more(std::string_view credentials, const etcd::KeyRange& outer,
@@ -94,13 +98,15 @@ std::vector<PermissionCache::Permission> PermissionCache::renewable(std::string_
 
 std::vector<PermissionCache::Permission> PermissionCache::renew(std::string_view credentials,
                                                                 const std::vector<uint64_t>& ids,
-                                                                uint64_t until_ms) {
+                                                                uint64_t until_ms, PermittedAt at) {
   Client* const client = find(credentials);
   if (client == nullptr) return {};
   std::vector<Permission> renewed;
   for (Known& known : client->known) {
-    if (known.until_ms >= until_ms || !std::ranges::binary_search(ids, known.id)) continue;
+    if (known.until_ms > until_ms || !std::ranges::binary_search(ids, known.id)) continue;
+    if (known.until_ms == until_ms && known.at.revision >= at.revision) continue;
     known.until_ms = until_ms;
+    known.at = at;
     renewed.push_back({known.id, known.range()});
   }
   return renewed;

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -13,6 +14,12 @@
 #include "etcd/key_range.h"
 
 namespace gatehouse::services {
+
+// The state of the cluster in which a member gave a permission.
+struct PermittedAt {
+  int64_t revision = 0;         // the permission covers no later change
+  uint64_t access_version = 0;  // unless this one still holds; see etcd/access_grant.h
+};
 
 // Thread: one.
 class PermissionCache {
@@ -31,11 +38,12 @@ class PermissionCache {
     etcd::KeyRange range;  // valid until the cache changes
   };
 
-  // A permission applies to all within its range, and a refusal to all that contains its range.
-  bool knows(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
-             uint64_t now_ms);
+  // A permission applies to all within its range, and a refusal to all that contains its range. Of
+  // several permissions, it returns the latest.
+  std::optional<PermittedAt> knows(std::string_view credentials, const etcd::KeyRange& range,
+                                   bool allowed, uint64_t now_ms);
   void remember(std::string_view credentials, const etcd::KeyRange& range, bool allowed,
-                uint64_t until_ms);
+                uint64_t until_ms, PermittedAt at = {});
   // Whether the client has been allowed more of `outer` than `range`, at any time.
   bool has_read_more(std::string_view credentials, const etcd::KeyRange& outer,
                      const etcd::KeyRange& range);
@@ -46,7 +54,7 @@ class PermissionCache {
   // Extends the permissions with these IDs, in the order of renewable(), unless they have been
   // forgotten meanwhile. Returns those that changed.
   std::vector<Permission> renew(std::string_view credentials, const std::vector<uint64_t>& ids,
-                                uint64_t until_ms);
+                                uint64_t until_ms, PermittedAt at);
   // Forgets the permissions that a refusal of this range contradicts.
   void revoke(std::string_view credentials, const etcd::KeyRange& range);
   void forget(std::string_view credentials);
@@ -59,6 +67,7 @@ class PermissionCache {
     uint64_t until_ms;
     uint64_t used_ms;
     uint64_t id;
+    PermittedAt at;
 
     etcd::KeyRange range() const { return {key, end}; }
   };

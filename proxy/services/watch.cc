@@ -69,6 +69,7 @@ class WatchCall final : public rpc::ServerHandler,
   int64_t floor() const override {
     return service_.reader_.floor_of(gateway::session_of(call_.peer()));
   }
+  GrantChecks& grant_checks() override { return service_.grant_checks_; }
   void on_ready() override {
     // The sequencer must not get a request from within its own callback.
     next_ ? proceed_timer_.arm(0) : want_next();
@@ -200,7 +201,7 @@ class WatchCall final : public rpc::ServerHandler,
         mirror_->want(revision);  // the client's cached reads need it, even if an outage follows
       }
       sequencer_.add(service_.group_of(*mirror_), std::exchange(pending_, std::nullopt)->create,
-                     revision, /*confirmed=*/authenticated_ || status.ok());
+                     revision, /*confirmed=*/authenticated_ || status.ok(), grant());
     } else {
       pass_pending();
     }
@@ -251,6 +252,7 @@ void WatchService::add_to(rpc::Server& server) {
 
 void WatchService::on_mirrors_changed() {
   const bool new_list = std::exchange(list_, &reader_.list()) != &reader_.list();
+  bool access_changed = false;
   for (size_t i = groups_.size(); i-- > 0;) {
     WatchGroup& group = *groups_[i].group;
     if (new_list && !reader_.list().has(group.mirror())) {
@@ -262,7 +264,11 @@ void WatchService::on_mirrors_changed() {
     group.on_changed();
     const uint64_t ticks = group.mirror().ticks();
     if (std::exchange(groups_[i].ticks, ticks) != ticks) group.tick();
+    const uint64_t version = group.mirror().store.access_version();
+    if (std::exchange(groups_[i].access_version, version) != version) access_changed = true;
   }
+  if (!access_changed) return;
+  for (WatchCall* call : calls_) call->sequencer().on_access_changed();
 }
 
 void WatchService::stop() {

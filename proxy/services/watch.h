@@ -3,8 +3,8 @@
 //
 // A new watcher joins a configured mirror that has its range and its start revision. First a probe
 // finds the cluster's revision, so that "from now on" is not before anything the client has seen.
-// With a token, the permission check (authorizer.h) is that probe; as at a member, it is not
-// repeated. See provisional_watch.h for outages, and watch_sequencer.h for order and progress.
+// With a token, the permission check (authorizer.h) is that probe. See provisional_watch.h for
+// outages, and watch_sequencer.h for order, progress and revoked permissions.
 //
 // Watchers of automatic mirrors are forwarded, and move to them as the member accepts them. So are
 // those of a client that sends its next request without waiting, which must not pay a probe for each.
@@ -30,6 +30,7 @@
 #include "proxy/mirror/reader.h"
 #include "proxy/mirror/watch_group.h"
 #include "proxy/services/authorizer.h"
+#include "proxy/services/grant_checks.h"
 #include "proxy/services/leader_watch.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/upstream/upstream.h"
@@ -78,6 +79,7 @@ class WatchService final : private mirror::Reader::Listener {
     std::unique_ptr<mirror::WatchGroup> group;
     uint64_t ticks;  // seen, of its mirror
     uint64_t quorum_ms = 0;  // when the cluster was last seen serving an unverified mirror
+    uint64_t access_version = 0;  // seen, of its mirror
   };
   std::vector<Group> groups_;
   std::unordered_map<const mirror::Mirror*, mirror::WatchGroup*> group_by_mirror_;
@@ -87,6 +89,7 @@ class WatchService final : private mirror::Reader::Listener {
   env::Timer progress_timer_;
   env::Timer leader_timer_;
   LeaderWatch leader_watch_{upstream_};
+  GrantChecks grant_checks_{upstream_};
   env::Timer stop_timer_{reader_.executor(), [this] { end_streams(); }};
   env::Timer refresh_timer_{reader_.executor(), [this] { refresh_positions(); }};
 };

@@ -148,7 +148,7 @@ void WatchSequencer::note_created(Slot& slot, int64_t revision) {
 }
 
 void WatchSequencer::add(mirror::WatchGroup& group, const WatchCreate& request, int64_t revision,
-                         bool confirmed) {
+                         bool confirmed, const etcd::AccessGrant& grant) {
   CHECK(idle());
   const int64_t reached = group.mirror().store.revision();
   const std::optional<int64_t> id =
@@ -160,9 +160,9 @@ void WatchSequencer::add(mirror::WatchGroup& group, const WatchCreate& request, 
     slot.provisional = std::make_unique<ProvisionalWatch>(stream, provisional_timer_);
   }
   if (request.start == 0 && revision > reached) {
-    attach(group, slot, *id, revision + 1);
+    attach(group, slot, *id, revision + 1, grant);
   } else {
-    revision = std::max(revision, attach(group, slot, *id, request.start));
+    revision = std::max(revision, attach(group, slot, *id, request.start, grant));
   }
   note_created(slot, revision);
   send(etcd::encode_control(slot.mirror->header(),
@@ -170,7 +170,8 @@ void WatchSequencer::add(mirror::WatchGroup& group, const WatchCreate& request, 
 }
 
 // Returns the mirror's revision.
-int64_t WatchSequencer::attach(mirror::WatchGroup& group, Slot& slot, int64_t id, int64_t start) {
+int64_t WatchSequencer::attach(mirror::WatchGroup& group, Slot& slot, int64_t id, int64_t start,
+                               const etcd::AccessGrant& grant) {
   slot.watcher = std::make_unique<mirror::Watcher>();
   slot.mirror = &group.mirror();
   mirror::Watcher& watcher = *slot.watcher;
@@ -183,6 +184,7 @@ int64_t WatchSequencer::attach(mirror::WatchGroup& group, Slot& slot, int64_t id
   watcher.shape = slot.request.shape;
   watcher.fragment = slot.request.fragment;
   watcher.progress_notify = slot.request.progress_notify;
+  set_grant(slot, grant);
   ++mirrored_;
   return group.add(watcher);
 }
@@ -219,13 +221,19 @@ void WatchSequencer::remove(int64_t id, bool was_queued) {
     queue_.push_back({.kind = Queued::Kind::kForwarded});
     return members_.cancel(id);
   }
+  remove_mirrored(id);
+}
+
+void WatchSequencer::remove_mirrored(int64_t id, std::string_view reason) {
+  const auto found = slots_.find(id);
+  const Slot& slot = found->second;
   const mirror::Mirror& mirror = *slot.mirror;
   slot.watcher->group->remove(*slot.watcher);
   --mirrored_;
   slots_.erase(found);
   const int64_t revision = std::max(mirror.store.revision(), host_.floor());
-  send(etcd::encode_control(mirror.header(),
-                            {.watch_id = id, .revision = revision, .canceled = true}));
+  send(etcd::encode_control(
+      mirror.header(), {.watch_id = id, .revision = revision, .canceled = true, .reason = reason}));
 }
 
 // ---- Moves between a mirror and the member
@@ -238,6 +246,7 @@ void WatchSequencer::on_left(mirror::Watcher& watcher) {
   if (next != 0) {
     slot.seen = slot.last_seen();
     slot.watcher.reset();
+    slot.check.reset();
     const auto mirror = std::exchange(slot.mirror, nullptr);
     members_.take_over(slot.request, id, next, mirror->history_id(), mirror->cluster_id());
     return on_advanced();
@@ -251,12 +260,17 @@ void WatchSequencer::on_left(mirror::Watcher& watcher) {
   drop_requests();  // their revisions may belong to the lost history
 }
 
+void WatchSequencer::move_to_member(Slot& slot) {
+  mirror::Watcher& watcher = *slot.watcher;
+  if (watcher.group->synced(watcher)) watcher.next = watcher.group->position(watcher) + 1;
+  watcher.group->remove(watcher);
+  on_left(watcher);
+}
+
 void WatchSequencer::move_provisional_watchers() {
   for (auto it = slots_.begin(); it != slots_.end();) {
     Slot& slot = (it++)->second;  // on_left() may erase it
-    if (!slot.watcher || !slot.provisional || !slot.provisional->needs_member()) continue;
-    slot.watcher->group->remove(*slot.watcher);
-    on_left(*slot.watcher);
+    if (slot.watcher && slot.provisional && slot.provisional->needs_member()) move_to_member(slot);
   }
 }
 
@@ -270,10 +284,11 @@ void WatchSequencer::move_to_mirror(int64_t id, Slot& slot) {
   if (reader_.list().empty() || slot.watcher || !members_.movable(id)) return;
   const int64_t next = members_.position(id) + 1;
   mirror::WatchGroup* const group = host_.group_for(slot.request, next);
-  if (group == nullptr) return;
+  const etcd::AccessGrant grant = members_.grant();
+  if (group == nullptr || !group->admits(grant.version)) return;
   members_.give_up(id);
   slot.provisional.reset();
-  attach(*group, slot, id, next);
+  attach(*group, slot, id, next, grant);
   on_advanced();
 }
 

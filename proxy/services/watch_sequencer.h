@@ -16,6 +16,10 @@
 // Requests take effect in order, but none waits for a round trip of an earlier one: creations are
 // forwarded at once, and other requests are queued until the member has answered those before them.
 //
+// When a mirror's member announces a change of users or roles, the mirror's watchers get no further
+// event until a member has confirmed their users' permissions (grant_checks.h). A watcher that
+// cannot be checked in that way moves to a member, which checks its token.
+//
 // Thread: the call's.
 #pragma once
 
@@ -32,8 +36,11 @@
 #include "common/base/client_memory.h"
 #include "common/base/unique_function.h"
 #include "common/debug/part.h"
+#include "common/env/lifetime.h"
+#include "etcd/access_grant.h"
 #include "proxy/mirror/reader.h"
 #include "proxy/mirror/watch_group.h"
+#include "proxy/services/grant_checks.h"
 #include "proxy/services/member_watches.h"
 #include "proxy/services/provisional_watch.h"
 #include "proxy/services/watch_output.h"
@@ -46,6 +53,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   // A progress request is dropped after this long, which releases the events that it holds.
   static constexpr uint64_t kRequestMs = 5000;
   static constexpr uint64_t kRetryMs = 100;
+  static constexpr uint64_t kReviewRetryMs = 500;
   static constexpr size_t kMaxRequests = 64;
   // No request is read while this many are unanswered, or the queued ones take this much memory.
   static constexpr size_t kMaxQueued = 4096;
@@ -59,6 +67,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
     virtual mirror::WatchGroup* group_for(const WatchCreate& request, int64_t next) = 0;
     // The highest revision that the client's connection has seen, or 0 if all mirrors have it.
     virtual int64_t floor() const = 0;
+    virtual GrantChecks& grant_checks() = 0;
     // ready() may have become true.
     virtual void on_ready() = 0;
     virtual void on_closed() = 0;
@@ -84,7 +93,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void forward(const WatchCreate& request);
   // Requires idle(). The watcher is created at `revision`, or at the mirror's if that is higher.
   // Unless `confirmed`, see provisional_watch.h.
-  void add(mirror::WatchGroup& group, const WatchCreate& request, int64_t revision, bool confirmed);
+  void add(mirror::WatchGroup& group, const WatchCreate& request, int64_t revision, bool confirmed,
+           const etcd::AccessGrant& grant);
   void refuse_for_memory() { submit({.kind = Queued::Kind::kRefusal}); }
   void cancel(int64_t id) { submit({.kind = Queued::Kind::kCancel, .id = id}); }
   void request_progress() { submit({.kind = Queued::Kind::kProgress}); }
@@ -101,6 +111,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void resume();
   // Moves forwarded watchers to mirrors, and updates the positions of the others.
   void refresh();
+  // A mirror has another access version.
+  void on_access_changed();
 
   // Brings the watchers up to date and then calls stop(). That may never happen.
   void prepare_stop();
@@ -118,6 +130,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
     std::unique_ptr<mirror::Watcher> watcher;  // null if it is forwarded
     mirror::Mirror* mirror = nullptr;
     std::unique_ptr<ProvisionalWatch> provisional;
+    etcd::AccessGrant grant;               // while it is mirrored
+    std::unique_ptr<env::Lifetime> check;  // while the grant is being checked
 
     int64_t last_seen() const;
   };
@@ -159,6 +173,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   std::optional<int64_t> on_member_created(const WatchCreate& request, int64_t revision) override;
   void on_member_answered(std::optional<int64_t> id) override;
   void on_member_accepted(const WatchCreate& request) override;
+  void on_member_grant(const etcd::AccessGrant& grant) override { announce(grant); }
   void on_member_ended(int64_t id) override { slots_.erase(id); }
   void on_member_event(std::string_view key, int64_t revision) override {
     reader_.note_event(key, revision);
@@ -175,13 +190,22 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void submit(const Queued& request);
   void run(const Queued& request, bool was_queued);
   void remove(int64_t id, bool was_queued);
+  void remove_mirrored(int64_t id, std::string_view reason = {});
+  void move_to_member(Slot& slot);
   // Returns the new slot's ID. If the requested one is taken, refuses the request with `header`.
   std::optional<int64_t> new_slot(const WatchCreate& request, const etcd::ResponseHeader& header);
   void note_created(Slot& slot, int64_t revision);
-  int64_t attach(mirror::WatchGroup& group, Slot& slot, int64_t id, int64_t start);
+  int64_t attach(mirror::WatchGroup& group, Slot& slot, int64_t id, int64_t start,
+                 const etcd::AccessGrant& grant);
   void move_to_mirror(int64_t id, Slot& slot);
   void move_to_mirrors();
   void move_provisional_watchers();
+
+  // Access: watch_sequencer_access.cc
+  void announce(const etcd::AccessGrant& grant);
+  void set_grant(Slot& slot, const etcd::AccessGrant& grant);
+  void review_access();
+  void on_checked(int64_t id, GrantChecks::Outcome outcome, uint64_t version);
 
   // Progress: watch_sequencer_progress.cc
   int64_t target() const { return ceiling_ == kNoCeiling ? 0 : ceiling_; }
@@ -216,6 +240,9 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   WatchOutput output_;
   MemberWatches members_;
   env::Timer provisional_timer_{reader_.executor(), [this] { move_provisional_watchers(); }};
+  env::Timer review_timer_{reader_.executor(), [this] { review_access(); }};
+  const bool wants_grants_ = rpc::find(call_.metadata(), etcd::kAskGrantKey).has_value();
+  uint64_t announced_version_ = 0;
 
   std::vector<Request> requests_;  // for progress, oldest first
   int64_t ceiling_ = kNoCeiling;   // for the mirrors: kHeld in step 2, and R in step 3

@@ -11,6 +11,7 @@
 #include "etcd/fields.h"
 #include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
+#include "proxy/services/authorizer.h"
 #include "proxy/services/member_call.h"
 
 namespace gatehouse::services {
@@ -67,6 +68,7 @@ class Write final : public rpc::ServerHandler {
     mirrors_ = reader_.shared_list();
     if (!mirrors_->empty()) {
       const WrittenRanges written(name, request_);
+      anonymous_write_ = written.any() && !has_credentials(call_.metadata());
       for (const auto& mirror : *mirrors_) {
         if (written.overlap(mirror->range())) changes_.push_back(mirror.get());
       }
@@ -108,7 +110,10 @@ class Write final : public rpc::ServerHandler {
   void note_written(std::string_view response) {
     const int64_t revision = etcd::header_revision(response);
     const uint64_t now_ms = reader_.executor().now_ms();
-    for (const auto& mirror : changes_) mirror->note_write(revision, now_ms);
+    for (const auto& mirror : changes_) {
+      if (anonymous_write_) mirror->store.note_anonymous_access(revision);
+      mirror->note_write(revision, now_ms);
+    }
     // A mirror that was made meanwhile may have been listed before the write.
     if (!reader_.mirrors().is_current(*mirrors_)) {
       const std::shared_ptr<const mirror::MirrorList> current = reader_.mirrors().list();
@@ -127,6 +132,7 @@ class Write final : public rpc::ServerHandler {
   const UpstreamLimits limits_;
   std::string request_;
   int64_t compacts_ = 0;
+  bool anonymous_write_ = false;  // its success shows that authentication is disabled
   std::shared_ptr<const mirror::MirrorList> mirrors_;  // when the request was sent
   std::vector<mirror::Mirror*> changes_;
   std::unique_ptr<MemberCall> member_call_;

@@ -29,6 +29,8 @@ class WrittenRanges {
   WrittenRanges(std::string_view rpc_name, std::string_view request) { add(rpc_name, request, 0); }
 
   bool overlap(const mirror::KeyRange& range) const;
+  // Whether the request is known to need a permission.
+  bool any() const { return !ranges_.empty(); }
 
  private:
   void add(std::string_view rpc_name, std::string_view request, int depth);

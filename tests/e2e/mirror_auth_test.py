@@ -166,6 +166,24 @@ class MirrorAuth:
             self.assertEqual(outcome(lambda: proxy.range("/a/1", metadata=alice)), denied)
             self.root.call(AUTH + "UserGrantRole", message(f1="alice", f2="reader"))
 
+    def poll_across(self, proxy, metadata, revoke):
+        """Reads a key until it is refused, while `revoke` takes the permission away and the key changes."""
+        self.assertEqual(proxy.value("/a/1", serializable=True, metadata=metadata), b"v")
+        revoke()
+        self.root.put("/a/1", "secret")
+        with self.assertRaises(grpc.RpcError):
+            wait_for(lambda: self.assertEqual(proxy.value("/a/1", serializable=True, metadata=metadata), b"v"), "the refusal")
+
+    def test_a_value_written_after_a_revocation_is_never_read(self):
+        proxy = self.guarded()
+        self.poll_across(proxy, self.sign_in("alice"), lambda: self.root.call(AUTH + "UserRevokeRole", message(f1="alice", f2="reader")))
+
+    def test_a_value_written_after_auth_enable_is_never_read_anonymously(self):
+        self.start_cluster()
+        proxy = self.start_proxy()
+        wait_for(lambda: self.state() == "serving", "the mirror to be there")
+        self.poll_across(proxy, [], self.enable)
+
     def test_tokens_that_end(self):
         proxy = self.guarded("--auth-token-ttl=2")
         invalid = ("UNAUTHENTICATED", "etcdserver: invalid auth token")
@@ -204,13 +222,19 @@ class MirrorAuth:
         self.assertTrue(refused.canceled and "permission denied" in refused.reason, refused.reason)
         watch.cancel(past.watch_id)
         self.assertTrue(watch.receive().canceled)
-        # Who watches already goes on, as at a member; who comes again does not.
-        self.root.call(AUTH + "UserRevokeRole", message(f1="alice", f2="reader"))
-        revision = self.root.put("/a/1", "later").revision
-        self.assertEqual([kv.value for _, kv, _ in watch.events(1)], [b"later"])
+        revision = self.root.put("/a/1", "earlier").revision
+        self.assertEqual([kv.value for _, kv, _ in watch.events(1)], [b"earlier"])
         watch.ask_progress()
         answer = watch.receive()
         self.assertEqual((answer.watch_id, answer.revision), (-1, revision))
+        # As at the member: etcd lets an open watch continue, and ours cancels it.
+        direct = self.member.watch(alice)
+        self.assertFalse(direct.create("/a/", "/a0").canceled)
+        self.root.call(AUTH + "UserRevokeRole", message(f1="alice", f2="reader"))
+        self.root.put("/a/1", "later")
+        theirs, ours = ((each.canceled, each.reason, len(each.events)) for each in (direct.receive(), watch.receive()))
+        self.assertEqual(ours, theirs)
+        self.assertEqual(ours[0], self.KIND == cluster.OURS)
         self.assertTrue(watch.create("/a/", "/a0").canceled)
 
     def test_authentication_is_switched_on_and_off(self):

@@ -59,7 +59,7 @@ class AuthorizerTest : public ::testing::Test {
     }
     EXPECT_THAT(ranges.size(), ::testing::AllOf(::testing::Ge(1U), ::testing::Le(128U)));
     if (!failure_.ok()) return failure_;
-    EXPECT_EQ(call.metadata().size(), 2U);  // nothing else of the client is a member's business
+    EXPECT_EQ(call.metadata().size(), 3U);  // nothing else of the client is a member's business
     EXPECT_EQ(rpc::find(call.metadata(), "x-gatehouse-purpose"), "permission check");
     const auto found = may_read_.find(call.metadata()[0].second);
     if (found == may_read_.end()) {

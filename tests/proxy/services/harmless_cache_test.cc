@@ -388,8 +388,18 @@ TEST_F(HarmlessCache, AReadIsNotOlderThanAnEventFromAMember) {
   attract("/d/k");
   const Recorder& forwarded = watcher("/d/", "/d0");
   member.feed_delay_ms = 30;
-  member.put("/d/k", "new");
+  // Only a member can say that authentication is still disabled, and etcd has to be asked.
+  member.put("/d/k", "checked");
   round_trips(forwarded, 2);
+  const Recorder& checked = read("/d/k", "", /*serializable=*/true);
+  EXPECT_LE(wait_ms(checked), member.feed_delay_ms + kRoundTripMs);
+  EXPECT_EQ(value_of(checked), "checked");
+
+  for (const auto& mirror : *proxy->mirrors.list()) {
+    mirror->store.set_access_version(etcd::access_version(1, /*enabled=*/false));
+  }
+  member.put("/d/k", "new");
+  round_trips(forwarded, 3);
   const Recorder& after = read("/d/k", "", /*serializable=*/true);
   EXPECT_LT(wait_ms(after), kRoundTripMs);
   EXPECT_EQ(value_of(after), "new");

@@ -110,9 +110,6 @@ class Reader final : public Client {
   }
 
  private:
-  // A proxy asks once a second whether reads are still permitted, and allows a second for the
-  // answer.
-  static constexpr uint64_t kAuthGraceMs = 2000;
   static constexpr int kConcurrentReads = 12;  // enough to share a probe
 
   void step() override {
@@ -168,8 +165,8 @@ class Reader final : public Client {
       }
       // A member that is cut off may not know of AuthEnable, but then it has no later data either.
       for (const auto& pair : response.kvs()) {
-        if (forbidden && history.next(pair.key(), pair.mod_revision() - 1)->seen_ms >
-                             world_.auth_enabled_ms + kAuthGraceMs) {
+        if (forbidden &&
+            history.next(pair.key(), pair.mod_revision() - 1)->seen_ms > world_.auth_enabled_ms) {
           fail_safety(what + " was not permitted");
         }
       }

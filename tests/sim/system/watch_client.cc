@@ -121,7 +121,7 @@ class Watcher final : public Client, private rpc::ClientHandler {
       ++world_.counts.watch_events;
       revision_ = event.kv().mod_revision();
       const Change* change = world_.ledger.at(epoch_).next(prefix_, revision_ - 1);
-      if (forbidden_at(opened_ms_) && forbidden_at(change->seen_ms)) {
+      if (forbidden_at(change->seen_ms)) {
         fail_safety("received revision " + std::to_string(revision_) + " without permission");
       }
     }
