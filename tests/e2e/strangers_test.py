@@ -307,7 +307,8 @@ class Strangers(Case):
             if file.is_file():
                 seen[str(file)] = file.read_bytes().decode("latin-1")
         self.assertIn("--initial-cluster-token=xxx", seen[f"{member.daemon.name}/debug/vars"])
-        self.assertNotIn("founding-token", seen[f"{member.daemon.name} in ps"])
+        for where in (f"{member.daemon.name} in ps", "member's log"):
+            self.assertNotIn("founding-token", seen[where], where)
         self.assertIn("--user=root:xxx", seen["proxy in ps"].replace("\0", " "))
         for where, text in seen.items():
             for secret in ("s3cret", *([] if "/member/" in where else tokens)):
