@@ -420,6 +420,10 @@ void Feed::watch_as(const Caller& caller) {
       if (mirror_.condition().watched()) set(backlog ? Supply::kBacklog : Supply::kWatch);
     };
   }
+  request.on_access_version = [this](uint64_t version) {
+    mirror_.store.set_access_version(version);
+    mirror_.notify();
+  };
   watch_call_ = context_.streams.watch(caller, request, *this);
 }
 

@@ -201,10 +201,10 @@ class Range : public rpc::ServerHandler,
     const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
     const uint64_t cut_off_ms = mirror_->cut_off_since_ms();
     const int64_t revision = mirror_->store.revision();
-    if (permission_ == Permission::kUnchecked && query_.serializable &&
-        (authorizer_.allows(call_.metadata(), query_.range()) ||
-         authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range()))) {
-      permission_ = Permission::kGranted;
+    if (permission_ == Permission::kUnchecked && query_.serializable) {
+      std::optional<PermittedAt> known = authorizer_.allows(call_.metadata(), query_.range());
+      if (!known) known = authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range());
+      if (known) permit(*known);
     }
     return {.condition = mirror_->condition(),
             .automatic = mirror_->automatic(),
@@ -249,8 +249,45 @@ class Range : public rpc::ServerHandler,
     if (decision.action == mirror::Action::kProbe) {
       return reader_.wait_current(*mirror_, *this, std::max<int64_t>(query_.revision, 0));
     }
+    authorize();
+  }
+
+  void authorize() {
+    if (started_us_ == 0) started_us_ = reader_.executor().now_us();
     if (!query_.serializable) mirror_->expect_probe(reader_.executor().now_ms());
+    asked_at_ = mirror_->store.revision();
     authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this);
+  }
+
+  void permit(PermittedAt at) {
+    permitted_ = at;
+    if (authenticated()) permission_ = Permission::kGranted;
+  }
+
+  bool may_show(const mirror::Tree& tree, int64_t revision) {
+    if (!authenticated()) {
+      if (mirror_->state() == State::kFromDisk) return true;
+      // The probe of a linearizable read was anonymous too.
+      permitted_.revision = std::max({permitted_.revision, mirror_->store.anonymous_revision(),
+                                      query_.serializable ? 0 : needed_});
+    }
+    return covers(permitted_, mirror_->store, tree, revision, query_.range());
+  }
+
+  // The keys have changed since the permission was given. A member is asked once more. After that,
+  // or in an outage, the client gets them as they were then, unless it may have seen them newer.
+  void answer_within_permission() {
+    const bool member_answers = member_answered_.value_or(reader_.member_answers());
+    if (query_.serializable && member_answers) {
+      if (asked_at_ == 0) return authorize();
+      needed_ = std::max(needed_, asked_at_);
+    }
+    if (permitted_.revision < std::max({needed_, query_.revision, int64_t{1}})) {
+      return forward({mirror::Action::kForward, Forwarded::kUnauthorized,
+                      /*revocable=*/query_.serializable && member_answers});
+    }
+    as_of_ = permitted_.revision;
+    answer();
   }
 
   void hold() {
@@ -273,7 +310,8 @@ class Range : public rpc::ServerHandler,
     if (header.revision == 0) return forward(Forwarded::kUnauthorized);
     Mirror* const mirror = reader_.find(query_.range());
     if (mirror != nullptr && mirror->verified()) mirror->set_identity(header);  // for its term
-    permission_ = Permission::kGranted;
+    if (mirror != nullptr && !authenticated()) mirror->store.note_anonymous_access(header.revision);
+    permit({header.revision, grant().version});
     member_answered_ = true;
     if (!query_.serializable) {
       // It gets what a member would have read then. The permission may not cover later writes.
@@ -288,7 +326,7 @@ class Range : public rpc::ServerHandler,
     if (mirror == nullptr || mirror->fresh_ms() > static_cast<int64_t>(started_us_ / 1000)) {
       return forward(Forwarded::kUnauthorized);
     }
-    permission_ = Permission::kGranted;
+    permit(authorizer_.stale_permission(call_.metadata(), query_.range()).value_or(permitted_));
     member_answered_ = false;
     proceed();
   }
@@ -358,6 +396,7 @@ class Range : public rpc::ServerHandler,
       if (revision <= now) older = mirror_->store.at(revision);
       if (!older) return forward(Forwarded::kRevision);
     }
+    if (!may_show(older ? *older : view.tree, revision)) return answer_within_permission();
     if (!query_.serializable) mirror_->confirm(needed_, started_us_ / 1000);
     return_ticket(needed_);
 
@@ -438,6 +477,8 @@ class Range : public rpc::ServerHandler,
   ConcurrentReads& concurrent_reads_;
   std::optional<ConcurrentReads::Ticket> ticket_;  // of a linearizable read, until it is answered
   Permission permission_;
+  PermittedAt permitted_;
+  int64_t asked_at_ = 0;     // the mirror's revision when a member was asked for the permission
   int64_t needed_ = 0;       // the least revision that the mirror must have
   int64_t as_of_ = 0;        // the revision as of which the caller may read; 0: any
   uint64_t started_us_ = 0;  // 0: did not wait

@@ -115,7 +115,11 @@ _PATCH = Allowed("ours reports the patch release that 0.2.0 reported", ".*", r"(
                  re.compile(r"3\.7\.\d+"), "3.7.1")
 
 OURS = {
-    "grpc": [_PATCH],
+    "grpc": [
+        _PATCH,
+        _any("a watcher whose user has lost the permission is canceled; etcd goes on sending it events",
+             "watch after the revocation", r"response\.(events|canceled|cancel_reason)"),
+    ],
     "etcdctl": [_PATCH],
     "quota": [_PATCH],
     "rest": [

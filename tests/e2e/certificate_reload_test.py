@@ -4,6 +4,8 @@
 A member and a proxy of each TLS engine share one set of files, so that they wait for each change together.
 """
 
+import contextlib
+import http.client
 import socket
 import ssl
 import time
@@ -68,6 +70,23 @@ class Reload(support.Case):
         self.assertEqual(self.admitted(self.first), {True})
         self.assertEqual(self.loaded("crl"), {1})
         self.assertEqual([self.days_left(kind) for kind in ("certificate", "ca", "crl")], [{30}, {100}, {5}])
+
+    def test_a_revocation_closes_the_connections_that_it_refuses(self) -> None:
+        def use(connection: http.client.HTTPSConnection) -> None:
+            connection.request("GET", "/version")
+            connection.getresponse().read()
+
+        revoked, kept = ([http.client.HTTPSConnection("127.0.0.1", port, context=pki.presenting([client]), timeout=30)
+                          for port in self.ports] for client in (self.second, self.good))
+        for connection in revoked + kept:
+            self.addCleanup(connection.close)
+            use(connection)
+        pki.crl(self.root, [self.second]).replace(self.crl)
+        for connection in revoked:
+            with contextlib.suppress(ssl.SSLError, ConnectionResetError):
+                self.assertEqual(connection.sock.recv(1), b"")
+        for connection in kept:
+            use(connection)
 
     def test_one_broken_file_blocks_no_other(self) -> None:
         pki.write(b"not a CRL").replace(self.crl)

@@ -60,7 +60,7 @@ ROWS = {
     "etcd/transcode": f"{REST} e2e/deep_requests e2e/large_delete",
     "etcd/ui": f"{ROUTES} thresholds",
     "etcd/usage": "e2e/usage",
-    "etcd/v2keys": "conformance/v2-member ctl/import-v2 e2e/auth_changes",
+    "etcd/v2keys": "conformance/v2-member ctl/import-v2 e2e/auth_changes e2e/revoked_watches",
 
     "member": f"{SMOKE} {FLAGS} sim/seeds e2e/signals e2e/threads e2e/machine_sizes cluster/graceful_stop compatibility/metrics",
     "member/admin": f"{ROUTES} e2e/doctor",
@@ -104,7 +104,7 @@ ROWS = {
                     "e2e/auth_changes_defaults e2e/slow_transfers conformance/mirror-*",
     "proxy/options": f"{FLAGS} e2e/routes",
     "proxy/registration": SERVICES,
-    "proxy/services": f"{REQUEST_PATH} e2e/*mirror* e2e/proxy_* e2e/watch_contract e2e/auth_streams e2e/auth_changes* "
+    "proxy/services": f"{REQUEST_PATH} e2e/*mirror* e2e/proxy_* e2e/watch_contract e2e/auth_streams e2e/auth_changes* e2e/revoked_watches "
                       "e2e/upstreams conformance/cluster-mirror-*",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "
