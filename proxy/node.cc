@@ -83,7 +83,6 @@ Node::Node(loop::EventLoop& main_loop, const Options& options, env::FileSystem& 
       files_(files),
       inheritance_(inheritance),
       process_(logger, max_body_bytes(options)) {
-  process_.pages.set_warnings(kDeclarationsPage, options.ignored_settings);
   process_.sockets = &inheritance.sockets;
   process_.has_predecessor = inheritance.predecessor.has_value();
 }

@@ -14,6 +14,7 @@
 #include "common/rpc/memory_budget.h"
 #include "proxy/node.h"
 #include "proxy/reload.h"
+#include "proxy/settings.h"
 
 namespace gatehouse::proxy {
 
@@ -33,8 +34,13 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
 
   Reload reload(
       loop, options,
-      {parse, [&](const std::string& route,
-                  const Destination& changed) { return node.change_endpoints(route, changed); }},
+      {parse,
+       [&](const std::string& route, const Destination& changed) {
+         return node.change_endpoints(route, changed);
+       },
+       [&](const std::string& route, const Destination& changed) {
+         change_account(node.routes(), route, changed);
+       }},
       logger);
   loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}, [&](int signal) {
     if (signal == SIGUSR2) return node.start_upgrade();

@@ -99,7 +99,7 @@ VARIABLES = {
     "proxy/main.cc": ["warning"],
     "proxy/mirror/feed.cc": ["why"],
     "proxy/node.cc": ["warning"],
-    "proxy/reload.cc": ["warning", "warning"],
+    "proxy/reload.cc": ["warning"],
     "proxy/settings.cc": ["warning"],
 }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/codec/json_writer.h"
 #include "common/web/answer.h"
 
 namespace gatehouse::debug {
@@ -26,11 +25,9 @@ struct Pages::Entry {
 class Pages::Gathering final : public http::StreamHandler {
  public:
   Gathering(http::ServerStream& stream, env::Executor& executor, std::string_view page,
-            std::string warnings, const std::vector<std::shared_ptr<Entry>>& sources,
-            const SourceFilter& show_keys)
+            const std::vector<std::shared_ptr<Entry>>& sources, const SourceFilter& show_keys)
       : stream_(stream),
         page_(page),
-        warnings_(std::move(warnings)),
         inbox_(std::make_shared<Inbox>()),
         patience_(executor, [this] { answer(); }) {
     inbox_->gathering = this;
@@ -86,15 +83,12 @@ class Pages::Gathering final : public http::StreamHandler {
     for (size_t i = 0; i < silent_.size(); ++i) {
       answer.body += (i == 0 ? "\"" : ",\"") + silent_[i] + '"';
     }
-    answer.body += ']';
-    if (!warnings_.empty()) answer.body += ",\"warnings\":" + warnings_;
-    answer.body += "}\n";
+    answer.body += "]}\n";
     web::send(stream_, answer, web::Cors::none());
   }
 
   http::ServerStream& stream_;
   const std::string page_;
-  const std::string warnings_;  // a JSON array, or "" if the page has none
   const std::shared_ptr<Inbox> inbox_;
   std::string items_;
   size_t left_out_ = 0;
@@ -114,14 +108,6 @@ std::unique_ptr<Pages::Source> Pages::add(std::string_view page, std::string nam
   const MutexLock lock(mutex_);
   entries_.push_back(entry);
   return std::make_unique<Source>(*this, std::move(entry));
-}
-
-void Pages::set_warnings(std::string_view page, const std::vector<std::string>& warnings) {
-  CHECK(has(page));
-  codec::JsonWriter json;
-  json.begin_array();
-  for (const std::string& warning : warnings) json.value(warning);
-  warnings_[std::string(page)] = json.end_array().take();
 }
 
 Pages::Source::Source(Pages& pages, std::shared_ptr<Entry> entry)
@@ -177,10 +163,7 @@ std::unique_ptr<http::StreamHandler> Pages::start(http::ServerStream& stream,
 
   if (head.method != "GET") return web::only_get(stream, web::Cors::none());
   if (!page.empty()) {
-    const auto found = warnings_.find(page);
-    const std::string warnings = found == warnings_.end() ? "" : found->second;
-    return std::make_unique<Gathering>(stream, executor, page, warnings, sources_of(page),
-                                       show_keys);
+    return std::make_unique<Gathering>(stream, executor, page, sources_of(page), show_keys);
   }
   web::Answer answer;
   answer.content_type = "text/plain; charset=utf-8";

@@ -13,7 +13,6 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -50,9 +49,6 @@ class Pages {
   std::unique_ptr<Source> add(std::string_view page, std::string name, env::Executor& executor,
                               Tell tell);
 
-  // Gives the page a top-level array of strings named "warnings". Call it before pages are served.
-  void set_warnings(std::string_view page, const std::vector<std::string>& warnings);
-
   // Null when the path is not /debug/ or a page. `executor` is the stream's, and outlives what is
   // posted to it. Keys are hidden except in the sources that `show_keys` accepts.
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, env::Executor& executor,
@@ -69,7 +65,6 @@ class Pages {
   std::string index() const;
 
   const std::vector<PageInfo> infos_;
-  std::map<std::string, std::string, std::less<>> warnings_;  // JSON arrays, by page
   mutable Mutex mutex_;
   std::vector<std::shared_ptr<Entry>> entries_ GUARDED_BY(mutex_);
 };

@@ -55,7 +55,7 @@ class Causes(support.Case):
         mistakes = [
             (f"127.0.0.1:{cluster.free_port()}", [], "connection refused"),
             (f"127.0.0.1:{plain.health_port}", [], "--endpoints has the client port"),
-            (f"http://{secure.endpoint}", [trust, *identity], "https:// if that uses TLS"),
+            (f"http://{secure.endpoint}", [], "https:// if that uses TLS"),
             (f"https://{plain.endpoint}", [trust, *identity], "http:// unless that uses TLS|the scheme in --endpoints"),
             (secure.client_url, [f"--cacert={other.ca}", *identity], "unknown authority.*--cacert"),
             (secure.client_url, [trust], "--cert and --key"),

@@ -128,14 +128,20 @@ class Fleet(FleetCase):
         response = request(failing, "GET", "/services?state=all")
         self.assertEqual([each["labels"]["__meta_gatehouse_state"] for each in json.loads(response.data)], ["healthy", "healthy", "failing"])
 
+    def proxy_with_tls(self, *flags):
+        tls, member = certificates.make(self.scratch()), self.etcd[0]
+        member.stop()
+        member.argv += [f"--listen-client-urls=http://{self.member},https://{self.member}", f"--cert-file={tls.cert}", f"--key-file={tls.key}"]
+        member.start()
+        return self.proxy([f"https://{self.member}"], f"--cacert={tls.ca}", *flags)
+
     def test_doctor_reports_the_certificate_of_a_group(self):
-        tls = certificates.make(self.scratch())
-        self.proxy([f"http://{self.member}"], "--services-group=web", f"--cacert={tls.ca}")
+        self.proxy_with_tls("--services-group=web")
         wait_for(self.hosts, "the host")
         self.assertIn(f"the certificate of group web on {HOST} (127.0.0.1) expires in", cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1])
 
     def test_the_certificate_of_another_proxy_does_not_fail_doctor(self):
-        proxy = self.proxy([f"http://{self.member}"], f"--cacert={certificates.make(self.scratch()).ca}", f"--data-dir={self.scratch()}")
+        proxy = self.proxy_with_tls(f"--data-dir={self.scratch()}")
         self.service(proxy, "add", "web", "--check=none")
         wait_for(self.hosts, "the host")
         self.assertRegex(cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1], "note +certificates +the certificate of the proxy on")
