@@ -150,6 +150,13 @@ bool asks_for_certificates(const Options::Tls& tls) {
   return tls.server.has_value() && tls.server->client_auth != tls::ClientAuth::kNone;
 }
 
+// etcd would trust the system's roots, and so admit whoever has a certificate of a public CA.
+void require_trusted_ca(const Options::Tls& tls, const Side& side, config::Mistakes* mistakes) {
+  if (!asks_for_certificates(tls) || !tls.server->trusted_ca_file.empty()) return;
+  mistakes->add(side.client_auth, "--" + std::string(side.client_auth) + " needs --" + side.prefix +
+                                      "trusted-ca-file, which names the CA of your certificates");
+}
+
 // Whether some of the URLs are http://, and none has TLS. A Unix socket has its permissions.
 bool is_only_clear(const std::vector<Url>& urls) {
   return std::ranges::none_of(urls, &Url::tls) && !std::ranges::all_of(urls, &Url::is_unix);
@@ -218,6 +225,7 @@ void translate_tls_of_clients(const OptionValues& values, Options* options,
   if (secured == nullptr) tls.server.reset();
   refuse_unused_restrictions(values, kClientSide, {"client-cert-allowed-hostname"},
                              asks_for_certificates(tls), mistakes);
+  require_trusted_ca(tls, kClientSide, mistakes);
   options->client_tls = std::move(tls);
 }
 
@@ -268,6 +276,7 @@ void translate_tls_of_peers(const OptionValues& values, Options* options,
   refuse_unused_restrictions(values, kPeerSide,
                              {"peer-cert-allowed-cn", "peer-cert-allowed-hostname"},
                              asks_for_certificates(tls), mistakes);
+  require_trusted_ca(tls, kPeerSide, mistakes);
   options->peer_tls = std::move(tls);
 }
 

@@ -313,7 +313,8 @@ TEST(Options, TlsTowardsClients) {
   EXPECT_FALSE(o.client_tls.server.has_value());
   EXPECT_THAT(o.warnings, Contains(StartsWith("scheme is http or unix while key and cert files")));
 
-  o = options({"--auto-tls", "--client-cert-auth", "--advertise-client-urls=https://a:1",
+  o = options({"--auto-tls", "--client-cert-auth", "--trusted-ca-file=ca",
+               "--advertise-client-urls=https://a:1",
                "--listen-client-urls=https://0.0.0.0:1,http://127.0.0.1:2"});
   EXPECT_THAT(o.warnings, Contains(StartsWith("scheme is http or unix while --client-cert-auth")));
 }
@@ -328,6 +329,7 @@ TEST(Options, ACheckOfCertificatesThatWouldAdmitEveryoneIsRefused) {
            {{"--peer-client-cert-auth"}, "--peer-client-cert-auth needs an https://"},
            {{"--client-crl-file=l", "--auto-tls", metrics}, "--client-crl-file needs --trusted-ca"},
            {{"--client-cert-allowed-hostname=a"}, "--client-cert-allowed-hostname needs"},
+           {{"--peer-client-cert-auth", "--peer-auto-tls", peers}, "needs --peer-trusted-ca-file"},
            {{"--peer-crl-file=l"}, "--peer-crl-file needs --peer-trusted-ca-file"},
            {{"--peer-cert-allowed-cn=a", "--peer-auto-tls", peers}, "--peer-cert-allowed-cn needs"},
        }) {
