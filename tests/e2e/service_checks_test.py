@@ -86,7 +86,8 @@ class Checks(AgentCase):
         self.expect(web="healthy")
         self.assertEqual(web.requests[0], ("/", "web.test", "a, b"))
         web.status = 200
-        self.assertRegex(self.expect(web="failing")["web"], r"^admin: .*HTTP 200: request")
+        self.assertRegex(self.expect(web="failing")["web"], r"^admin: .*HTTP 200$")
+        self.assertNotIn("request", self.admin("get --prefix /skydns-status/"), "the body stays on the host")
         self.assertEqual(self.admin("get --prefix /skydns/"), "")
         index, seen = self.raft_index(), len(web.requests)
         self.assertGreater(index, 0)

@@ -99,7 +99,7 @@ class Ui(UiCase):
         self.assertEqual(why, f"127.0.0.1:{web.server_port}: HTTP 503: {HOSTILE}")
         for port in (proxy.port, port_of(self.etcd.members[0])):
             whole = self.open(port, "/ui/services?filter=failing")
-            whole.wait_for_part("#instances", HOSTILE)
+            whole.wait_for_part("#instances", "HTTP 503")
             self.assertEqual(whole.text("#failing-count"), "1")
             self.keep_screenshot(whole, "services")
             whole.page.fill("#filter", "absent")

@@ -97,7 +97,7 @@ etcd::ServiceInstance Instance::summary(bool verdicts) const {
     const std::optional<Status>& verdict = monitors_[i].verdict();
     if (!verdicts || !verdict) continue;
     check.state = verdict->ok() ? "passing" : "failing";
-    check.reason = verdict->message();
+    check.reason = monitors_[i].public_verdict().message();
   }
   return result;
 }
@@ -105,7 +105,8 @@ etcd::ServiceInstance Instance::summary(bool verdicts) const {
 etcd::ServiceInstance Instance::status() const {
   etcd::ServiceInstance result = summary(/*verdicts=*/true);
   result.state = drained() ? "drained" : "failing";
-  result.reason = drain_.value_or(reason());
+  for (const Monitor& monitor : monitors_) append_failure(result.reason, monitor.public_verdict());
+  if (drain_) result.reason = *drain_;
   if (drained() && result.reason.empty()) result.reason = "drained by an operator";
   return result;
 }

@@ -50,6 +50,17 @@ Status Monitor::latest() const {
   return latest_.ok() || options_.name.empty() ? latest_ : latest_.with_context(options_.name);
 }
 
+Status Monitor::public_verdict() const {
+  if (!verdict_ || verdict_->ok()) return {};
+  const std::string label = options_.name.empty() ? "" : options_.name + ": ";
+  std::string_view failure = verdict_->message();
+  if (failure.starts_with(label)) failure.remove_prefix(label.size());
+  const std::string cause = cause_of(unavailable(std::string(failure)));
+  const bool quotes =
+      options_.kind == CheckOptions::Kind::kExec || cause.find(": HTTP ") != std::string::npos;
+  return quotes ? Status(verdict_->code(), label + cause) : *verdict_;
+}
+
 bool Monitor::has_output() const { return cause_of(latest_) != latest_.message(); }
 
 void Monitor::recheck() {

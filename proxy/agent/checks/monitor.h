@@ -39,6 +39,9 @@ class Monitor {
   // Empty until the health is known. A failure keeps its message until `fall` consecutive runs have
   // failed for another cause: it is published, and output with a timestamp must not cause writes.
   const std::optional<Status>& verdict() const { return verdict_; }
+  // The same for other hosts: without a command's output or a response's body, which may have
+  // secrets. OK if there is no verdict.
+  Status public_verdict() const;
   // The result of the latest run.
   Status latest() const;
   // Whether latest() quotes what a command or the service has said.
