@@ -270,7 +270,8 @@ class Strangers(Case):
 
     def test_secrets_stay_inside(self):
         """Passwords and tokens: not in a log at its most talkative, not on a page, not where `ps` looks, in no core file."""
-        member = Server(self, "member", "--bcrypt-cost=4", "--log-level=debug", "--enable-pprof", "--initial-cluster-token=founding-token")
+        member = Server(self, "member", "--bcrypt-cost=4", "--log-level=debug", "--enable-pprof",
+                        "--initial-cluster-token=founding-token")
         port = member.port
         for path, body in (("user/add", {"name": "root", "password": "s3cret-root"}), ("role/add", {"name": "root"}),
                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
