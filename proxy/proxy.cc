@@ -32,16 +32,15 @@ Status run(const Options& options, const std::function<ParsedOptions()>& parse,
   metrics::add_dropped_log_lines(registry, [logger] { return logger.dropped_lines(); });
   GATEHOUSE_RETURN_IF_ERROR(node.start());
 
-  Reload reload(
-      loop, options,
-      {parse,
-       [&](const std::string& route, const Destination& changed) {
-         return node.change_endpoints(route, changed);
-       },
-       [&](const std::string& route, const Destination& changed) {
-         change_account(node.routes(), route, changed);
-       }},
-      logger);
+  Reload reload(loop, options,
+                {parse,
+                 [&](const std::string& route, const Destination& changed) {
+                   return node.change_endpoints(route, changed);
+                 },
+                 [&](const std::string& route, const Destination& changed) {
+                   change_account(node.routes(), route, changed);
+                 }},
+                logger);
   loop::SignalWatcher signals(loop, {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}, [&](int signal) {
     if (signal == SIGUSR2) return node.start_upgrade();
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);

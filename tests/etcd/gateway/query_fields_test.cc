@@ -41,7 +41,8 @@ struct QueryCase {
 TEST(QueryFields, CombinesTheUrlAndTheBody) {
   const QueryCase cases[] = {
       {"kv/deleterange?key=a&prefix", "", R"(key: "a" range_end: "b")"},
-      {"kv/deleterange?prefix=false&_=1&method=POST&encoding=text", R"({"key":"a"})", R"(key: "a")"},
+      {"kv/deleterange?prefix=false&_=1&method=POST&encoding=text", R"({"key":"a"})",
+       R"(key: "a")"},
       {"kv/put?key=a&lease=7", R"({"value":"v"})", R"(key: "a" value: "v" lease: 7)"},
       {"kv/put?", R"({"key":"a","comment":1})", R"(key: "a")"},
       {"kv/range?prefix&limit=1", R"({"key":"a"})", R"(key: "a" range_end: "b" limit: 1)"},
