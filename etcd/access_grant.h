@@ -37,14 +37,17 @@ constexpr uint64_t access_version(uint64_t auth_revision, bool enabled) {
 constexpr uint64_t auth_revision_of(uint64_t version) { return version / 2; }
 constexpr bool requires_user(uint64_t version) { return version % 2 == 1; }
 
-// Whether a permission that was granted at one version can be relied on at `current`.
-constexpr bool still_holds(uint64_t granted, uint64_t current) {
-  return !requires_user(current) || granted >= current;
+// Whether a permission that was granted at one version can be relied on after a notice.
+constexpr bool still_holds(uint64_t granted, uint64_t oldest_valid) {
+  return !requires_user(oldest_valid) || granted >= oldest_valid;
 }
 
 struct AccessGrant {
   uint64_t version = 0;
   std::string user;  // empty while authentication is disabled
+  // In a notice: all grants from this version on still hold, because later changes have only added
+  // access or changed passwords.
+  uint64_t oldest_valid = 0;
 
   friend bool operator==(const AccessGrant&, const AccessGrant&) = default;
 };

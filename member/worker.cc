@@ -38,6 +38,7 @@ api::WatchContext watch_context(const WorkerOptions& options, const replica::Pro
     return who.ok() ? callers.users().check_read(who->caller(), key, range_end) : who.status();
   };
   context.access_version = [&callers] { return callers.users().access_version(); };
+  context.oldest_valid_version = [&callers] { return callers.users().oldest_valid_version(); };
   context.user_of = [&callers](const rpc::ServerCall& call) {
     const Result<api::Identity> who = callers.identify(call);
     return who.ok() ? who->name : std::string();

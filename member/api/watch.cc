@@ -193,6 +193,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   bool ending() const { return end_aborted_ != nullptr; }
 
   void set_grant(etcd::AccessGrant grant) {
+    grant.oldest_valid = service_.context_.oldest_valid_version();
     if (grant == grant_) return;
     grant_ = std::move(grant);
     if (wants_grants_) stream_->send(etcd::encode_grant_notice(grant_));

@@ -39,6 +39,7 @@ struct WatchContext {
       may_watch;
   // See etcd/access_grant.h.
   std::function<uint64_t()> access_version = [] { return etcd::access_version(1, false); };
+  std::function<uint64_t()> oldest_valid_version = [] { return uint64_t{0}; };
   // The caller's name; empty if it has no valid credentials, or authentication is disabled.
   std::function<std::string(const rpc::ServerCall& call)> user_of = [](const rpc::ServerCall&) {
     return std::string();

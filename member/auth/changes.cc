@@ -51,6 +51,7 @@ Status Store::enable(backend::Writer& writer) {
   if (root == nullptr) return etcd::errors::kNoRootUser.status();
   if (!root->is_root) return etcd::errors::kNoRootRole.status();
   writer.put(Bucket::kAuth, schema::kAuthEnabled, schema::kAuthIsEnabled);
+  narrowed_at_ = revision();
   enabled_.store(true, std::memory_order_release);
   return Status();
 }
@@ -60,6 +61,7 @@ Status Store::disable(backend::Writer& writer) {
   if (!enabled()) return Status();
   writer.put(Bucket::kAuth, schema::kAuthEnabled, std::string_view("\0", 1));
   next_revision(writer);
+  narrowed_at_ = revision();
   enabled_.store(false, std::memory_order_release);
   tokens_.clear();
   return Status();
@@ -91,6 +93,7 @@ Status Store::delete_user(backend::Writer& writer, std::string_view name) {
   tokens_.drop(name);
   users_.erase(found);
   next_revision(writer);
+  narrowed_at_ = revision();
   return Status();
 }
 
@@ -134,6 +137,7 @@ Status Store::revoke_role(backend::Writer& writer, std::string_view name, std::s
   merge(found->second);
   write(writer, found->second.row);
   next_revision(writer);
+  narrowed_at_ = revision();
   return Status();
 }
 
@@ -163,6 +167,7 @@ Status Store::delete_role(backend::Writer& writer, std::string_view name) {
     write(writer, user.row);
   }
   next_revision(writer);
+  narrowed_at_ = revision();
   return Status();
 }
 
@@ -181,6 +186,7 @@ Status Store::grant_permission(backend::Writer& writer, std::string_view name,
   if (first != all.end() && first->key() == permission.key() &&
       first->range_end() == permission.range_end()) {
     first->set_permtype(permission.permtype());
+    narrowed_at_ = revision() + 1;  // it may have included reading
   } else {
     authpb::Permission& added = *all.Add();
     added.set_permtype(permission.permtype());
@@ -210,6 +216,7 @@ Status Store::revoke_permission(backend::Writer& writer, std::string_view name,
   write(writer, role->second);
   merge_holders_of(name);
   next_revision(writer);
+  narrowed_at_ = revision();
   return Status();
 }
 

@@ -61,6 +61,7 @@ Status Store::restore(const backend::Reader& rows) {
     merge(user);
   }
   revision_ = revision;
+  narrowed_at_ = revision;
   enabled_ = enabled;
   // Which of them were dropped by what this member did not see, nobody tells it.
   tokens_.clear();
@@ -99,6 +100,11 @@ void Store::merge_holders_of(std::string_view role) {
 uint64_t Store::access_version() const {
   const ReaderLock lock(mutex_);
   return etcd::access_version(revision(), enabled());
+}
+
+uint64_t Store::oldest_valid_version() const {
+  const ReaderLock lock(mutex_);
+  return etcd::access_version(narrowed_at_, enabled());
 }
 
 bool Store::may_still_read(std::string_view user, uint64_t since, std::string_view key,

@@ -52,6 +52,8 @@ class Store {
   uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
   // Both as one number; see etcd/access_grant.h.
   uint64_t access_version() const;
+  // Nobody has lost a permission after this access version.
+  uint64_t oldest_valid_version() const;
 
   // Whether a user who existed at the access version `since` may read the range now. A new user of
   // the same name is someone else.
@@ -138,6 +140,7 @@ class Store {
   mutable SharedMutex mutex_;
   std::map<std::string, User, std::less<>> users_ GUARDED_BY(mutex_);
   std::map<std::string, authpb::Role, std::less<>> roles_ GUARDED_BY(mutex_);
+  uint64_t narrowed_at_ GUARDED_BY(mutex_) = 1;  // the last revision that may have removed access
   SimpleTokens tokens_;
 };
 

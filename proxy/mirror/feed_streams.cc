@@ -157,7 +157,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
   void on_grant(std::string_view encoded) {
-    access_version_ = etcd::decode_grant(encoded).value_or(etcd::AccessGrant()).version;
+    access_version_ = etcd::decode_grant(encoded).value_or(etcd::AccessGrant()).oldest_valid;
     for (const auto& [id, watch] : watches_) {
       if (watch.created_revision != 0) announce_access_version(watch);
     }

@@ -54,7 +54,7 @@ class FeedStreams {
     bool no_events = false;  // only for its periodic progress notifications
     // Called when more than kSmallBytes have arrived since a progress request, and with its answer.
     std::function<void(bool backlog)> on_backlog;
-    // Called with the member's access version (etcd/access_grant.h) before the watch's first
+    // Called with the oldest valid access version (etcd/access_grant.h) before the watch's first
     // response, and again before the events that follow a change. etcd's is always 0.
     std::function<void(uint64_t version)> on_access_version;
   };

@@ -123,7 +123,7 @@ class Store {
   // Whether `range` has the same keys and values in `tree` as it had at `revision`. False if that is
   // not known. `tree` is this store's, of a later revision.
   bool unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range) const;
-  // The feed's member has announced this version (etcd/access_grant.h) for the events that follow.
+  // The feed's member has announced this oldest valid version (etcd/access_grant.h) for what follows.
   // 0: it announces none, and lets watchers continue whatever happens to their permissions.
   void set_access_version(uint64_t version);
   uint64_t access_version() const { return access_version_.load(); }

@@ -9,7 +9,7 @@
 // Whose place the window has left is given back to its owner, and so are all when the mirror goes
 // (WatchOwner::on_left): a member still has what it has not had.
 //
-// A watcher is also parked while it is not admitted: users or roles have changed since a member
+// A watcher is also parked while it is not admitted: someone has lost access since a member
 // permitted it, and its owner has to ask again.
 //
 // An event is encoded once for all watchers of a range that want it in the same shape; a response

@@ -16,7 +16,7 @@
 // Requests take effect in order, but none waits for a round trip of an earlier one: creations are
 // forwarded at once, and other requests are queued until the member has answered those before them.
 //
-// When a mirror's member announces a change of users or roles, the mirror's watchers get no further
+// When a mirror's member announces that someone has lost access, the mirror's watchers get no further
 // event until a member has confirmed their users' permissions (grant_checks.h). A watcher that
 // cannot be checked in that way moves to a member, which checks its token.
 //
@@ -242,7 +242,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   env::Timer provisional_timer_{reader_.executor(), [this] { move_provisional_watchers(); }};
   env::Timer review_timer_{reader_.executor(), [this] { review_access(); }};
   const bool wants_grants_ = rpc::find(call_.metadata(), etcd::kAskGrantKey).has_value();
-  uint64_t announced_version_ = 0;
+  etcd::AccessGrant announced_;
 
   std::vector<Request> requests_;  // for progress, oldest first
   int64_t ceiling_ = kNoCeiling;   // for the mirrors: kHeld in step 2, and R in step 3

@@ -11,18 +11,25 @@ void WatchSequencer::on_access_changed() {
 
 // A client that asks is another proxy. It must learn of a version before any event that follows it.
 void WatchSequencer::announce(const etcd::AccessGrant& grant) {
-  if (!wants_grants_ || grant.version <= announced_version_) return;
-  announced_version_ = grant.version;
-  send(etcd::encode_grant_notice(grant));
+  const bool news =
+      grant.version > announced_.version || grant.oldest_valid > announced_.oldest_valid;
+  if (!wants_grants_ || !news) return;
+  announced_ = {std::max(grant.version, announced_.version), grant.user,
+                std::max(grant.oldest_valid, announced_.oldest_valid)};
+  send(etcd::encode_grant_notice(announced_));
 }
 
 void WatchSequencer::set_grant(Slot& slot, const etcd::AccessGrant& grant) {
-  slot.grant = grant;
+  slot.grant = {grant.version, grant.user};
   slot.watcher->access_version = grant.version;
-  const uint64_t current = slot.mirror->store.access_version();
-  const bool differs = grant.version > current || !etcd::still_holds(grant.version, current);
-  if (differs && current != 0 && !review_timer_.armed()) review_timer_.arm(kRetryMs);
-  announce({std::max(grant.version, etcd::requires_user(current) ? 0 : current), grant.user});
+  const uint64_t oldest_valid = slot.mirror->store.access_version();
+  if (oldest_valid == 0) return;
+  if (etcd::still_holds(grant.version, oldest_valid)) {
+    slot.watcher->access_version = oldest_valid;  // the next announcement causes a check
+    announce({std::max(grant.version, oldest_valid), grant.user, oldest_valid});
+  } else if (!review_timer_.armed()) {
+    review_timer_.arm(kRetryMs);
+  }
 }
 
 void WatchSequencer::review_access() {

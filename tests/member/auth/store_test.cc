@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "etcd/errors.h"
 #include "member/schema/meta.h"
@@ -208,6 +209,26 @@ TEST_F(StoreTest, ARowThatIsNoneIsNamed) {
   writer().end();
   EXPECT_NE(store_.restore(*backend_->read()).message().find("\"u\" in bucket authUsers"),
             std::string::npos);
+}
+
+TEST_F(StoreTest, OnlyChangesThatCanRemoveAccessOutdateEarlierGrants) {
+  make_users();
+  auto outdates = [this, granted = store_.access_version()](const Status& change) mutable {
+    EXPECT_TRUE(change.ok()) << change.to_string();
+    return std::exchange(granted, store_.access_version()) < store_.oldest_valid_version();
+  };
+  const auto write = permission(authpb::Permission::WRITE, "a", "c");
+  EXPECT_TRUE(outdates(store_.enable(writer())));
+  EXPECT_FALSE(outdates(store_.add_user(writer(), "v", "$hash", false)));
+  EXPECT_FALSE(outdates(store_.change_password(writer(), "u", "$other")));
+  EXPECT_FALSE(outdates(store_.add_role(writer(), "rv")));
+  EXPECT_FALSE(outdates(store_.grant_role(writer(), "v", "rv")));
+  EXPECT_FALSE(outdates(store_.grant_permission(writer(), "rv", write)));
+  EXPECT_TRUE(outdates(store_.grant_permission(writer(), "ru", write)));
+  EXPECT_TRUE(outdates(store_.revoke_permission(writer(), "ru", "a", "c")));
+  EXPECT_TRUE(outdates(store_.revoke_role(writer(), "u", "ru")));
+  EXPECT_TRUE(outdates(store_.delete_role(writer(), "rz")));
+  EXPECT_TRUE(outdates(store_.delete_user(writer(), "u")));
 }
 
 }  // namespace
