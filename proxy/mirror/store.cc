@@ -66,8 +66,11 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   published_record_bytes_ = record_bytes_;
   auto view = std::make_shared<const View>(View{revision, tree_});
   const MutexLock lock(mutex_);
-  if (new_history) ++history_;
-  if (new_history) anonymous_revision_ = 0;
+  if (new_history) {
+    ++history_;
+    anonymous_revision_ = 0;
+    shown_revision_ = 0;
+  }
   access_version_ = 0;
   last_deletion_ = revision;
   while (!steps_.empty()) drop_oldest_step();

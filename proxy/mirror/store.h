@@ -133,6 +133,9 @@ class Store {
   // A member has answered an anonymous request at this revision.
   void note_anonymous_access(int64_t revision) { raise(anonymous_revision_, revision); }
   int64_t anonymous_revision() const { return anonymous_revision_.load(); }
+  // A client has been answered at this revision, so no later answer may go back before it.
+  void note_shown(int64_t revision) { raise(shown_revision_, revision); }
+  int64_t shown_revision() const { return shown_revision_.load(); }
 
   // A cursor is the lowest revision that a reader still needs. Steps from there on survive a
   // compaction, though not the limits of the window.
@@ -173,6 +176,7 @@ class Store {
   std::atomic<uint64_t> access_version_{0};
   std::atomic<int64_t> announced_after_{0};  // access_version_ applies to later revisions
   std::atomic<int64_t> anonymous_revision_{0};
+  std::atomic<int64_t> shown_revision_{0};
   std::atomic<size_t> published_tree_bytes_{0};
   std::atomic<size_t> window_bytes_{0};   // changes under the mutex
   std::atomic<bool> has_expired_{false};  // some steps may be kept only for a cursor

@@ -268,8 +268,8 @@ class Range : public rpc::ServerHandler,
     if (!authenticated()) {
       if (mirror_->state() == State::kFromDisk) return true;
       // The probe of a linearizable read was anonymous too.
-      permitted_.revision = std::max({permitted_.revision, mirror_->store.anonymous_revision(),
-                                      query_.serializable ? 0 : needed_});
+      if (!query_.serializable) mirror_->store.note_anonymous_access(needed_);
+      permitted_.revision = std::max(permitted_.revision, mirror_->store.anonymous_revision());
     }
     return covers(permitted_, mirror_->store, tree, revision, query_.range());
   }
@@ -281,6 +281,8 @@ class Range : public rpc::ServerHandler,
     if (query_.serializable && member_answers) {
       if (asked_at_ == 0) return authorize();
       needed_ = std::max(needed_, asked_at_);
+    } else if (query_.serializable) {
+      needed_ = std::max({needed_, reader_.highest_seen(), mirror_->store.shown_revision()});
     }
     if (permitted_.revision < std::max({needed_, query_.revision, int64_t{1}})) {
       return forward({mirror::Action::kForward, Forwarded::kUnauthorized,
@@ -397,6 +399,7 @@ class Range : public rpc::ServerHandler,
       if (!older) return forward(Forwarded::kRevision);
     }
     if (!may_show(older ? *older : view.tree, revision)) return answer_within_permission();
+    mirror_->store.note_shown(now);
     if (!query_.serializable) mirror_->confirm(needed_, started_us_ / 1000);
     return_ticket(needed_);
 
@@ -459,6 +462,9 @@ class Range : public rpc::ServerHandler,
     if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
     const int64_t revision = etcd::header_revision(response);
     reader_.raise_floor(gateway::session_of(call_.peer()), revision);
+    if (Mirror* const mirror = authenticated() ? nullptr : reader_.find(query_.range())) {
+      mirror->store.note_anonymous_access(revision);
+    }
     return_ticket(revision);
     note_demand(size);
     if (mirror_ == nullptr || query_.serializable) return;

@@ -31,6 +31,7 @@ class GuardedRead : public ::testing::Test {
         [this](rpc::ServerCall& call, const etcdserverpb::TxnRequest&,
                etcdserverpb::TxnResponse& response) {
           ++checks_;
+          if (outage_) return unavailable("etcdserver: no leader");
           if (revoked_) return Status(StatusCode::kPermissionDenied, "denied");
           response.mutable_header()->set_revision(mirror_.store.revision());
           if (version_ != 0) {
@@ -105,6 +106,7 @@ class GuardedRead : public ::testing::Test {
 
   int checks_ = 0;
   bool revoked_ = false;
+  bool outage_ = false;
   bool writes_meanwhile_ = false;
   uint64_t version_ = 0;  // as etcd
   int64_t header_revision_ = 0;
@@ -207,6 +209,23 @@ TEST_F(GuardedRead, AnAnonymousClientCostsNoCheckWhileTheMemberAnnouncesNoAuthen
   put("k", "rotated");
   EXPECT_EQ(poll({}), "rotated");
   EXPECT_EQ(checks_, 0);
+}
+
+TEST_F(GuardedRead, InAnOutageChangedKeysAreShownAsTheyWerePermitted) {
+  disable_authentication();
+  put("k", "unconfirmed");
+  outage_ = true;
+  EXPECT_EQ(poll({}), "public");
+  EXPECT_EQ(header_revision_, 5);
+}
+
+TEST_F(GuardedRead, InAnOutageNoAnswerGoesBackInTime) {
+  disable_authentication();
+  put("other", "v");
+  EXPECT_EQ(poll({}), "public");
+  put("k", "unconfirmed");
+  outage_ = true;
+  EXPECT_EQ(poll({}), "refused");
 }
 
 TEST_F(GuardedRead, WithoutATokenIsAMembersToRefuse) {
