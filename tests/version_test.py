@@ -26,7 +26,7 @@ class Version(unittest.TestCase):
                  for version in re.findall(r"(?:gatehouse(?:-[a-z]+_|[-:])|newTag: \"?)(\d+\.\d+\.\d+)", file.read_text("latin-1"))]
         self.assertGreater(len(named), 5)
         self.assertEqual([each for each in named if each[1] != VERSION], [])
-        self.assertIn(VERSION, (cluster.ROOT / "docs/upgrading.md").read_text("utf-8"))
+        self.assertIn(VERSION, (cluster.ROOT / "CHANGELOG.md").read_text("utf-8"))
 
     def test_programs_and_metrics(self) -> None:
         member = cluster.server_binary(cluster.OURS)

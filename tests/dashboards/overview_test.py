@@ -42,7 +42,10 @@ class Overview(unittest.TestCase):
         cls.members = start(3, "three", "--autopilot")
         cls.single, = start(1, "single", f"--backup-to={support.WORK}/backup")
         cls.tls = certificates.make(support.WORK / "tls")
-        secure, = start(1, "secure", f"--backup-to={cls.tls.ca}/not-a-directory", tls=cls.tls)
+        secure, = start(1, "secure", tls=cls.tls)
+        secure.stop()
+        secure.argv.append(f"--backup-to={cls.tls.ca}/not-a-directory")  # a first start needs a readable target
+        secure.start()
         cls.proxy = cls.enterClassContext(cluster.Proxy([each.endpoint for each in cls.members], support.PROGRAMS["proxy"]))
         targets = [target(member) for member in cls.members]
         nobody = [f"127.0.0.1:{cluster.free_port()}"]
