@@ -48,7 +48,12 @@ std::string doubt_about_text(const std::string& text) {
   if (text == "true" || text == "false")
     return "is not a switch, so true and false are taken as names";
   if (text.starts_with("~/")) return "begins with ~, which is not expanded; give the full path";
-  if (text.find("${") != std::string::npos) return "contains ${, but variables are not expanded";
+  // Also $NAME and $(NAME), but not the dollar sign that ends the name of a Windows share.
+  const size_t dollar = text.find('$');
+  if (dollar != std::string::npos &&
+      text.find_first_of("{(ABCDEFGHIJKLMNOPQRSTUVWXYZ", dollar) == dollar + 1) {
+    return "contains $, but variables are not expanded";
+  }
   return "";
 }
 
@@ -430,9 +435,10 @@ class Loader {
           warn((*given)->place + " " + doubt);
         }
       }
-      // An empty flag overrides the other sources, and an item's empty text overrides the program.
+      // An empty flag may override another source, and an item's empty text the program.
       const Value empty = std::string();
-      const bool overrides = source == Source::kFlag || (inherited && *inherited != empty);
+      const bool overrides = source == Source::kFlag ? environment.has_value() || file.has_value()
+                                                     : inherited && *inherited != empty;
       if ((*given)->value == empty && !overrides) refuse_empty(i, (*given)->place);
       entry.value = std::move((*given)->value);
       entry.source = source;

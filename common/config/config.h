@@ -149,6 +149,8 @@ struct Schema {
   // or ignored, even by etcd's rules, or has a doubtful value such as "${NAME}". Except by etcd's
   // rules, so is an empty text or variable, which is what a template leaves of a missing value.
   std::vector<std::string> safeguards = {};
+  // An unknown key that begins with the first text may have been meant as that safeguard.
+  std::vector<std::pair<std::string, std::string>> safeguard_topics = {};
   // Keys of the file that another schema reads: neither looked at nor unknown.
   std::vector<std::string> keys_of_others = {};
 };

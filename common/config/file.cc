@@ -114,11 +114,13 @@ class Reader {
       if (content_.second_document_line > 0) find_misplaced(text);
     }
     content_.blank = trim(text).empty();
+    content_.has_content = content_.has_content || content_.second_document_line > 0;
     return std::move(content_);
   }
 
  private:
   void read_document(const YAML::Node& root) {
+    content_.has_content = content_.has_content || !root.IsNull();
     if (root.IsNull() || (root.IsMap() && root.size() == 0)) {  // empty, or comments only
       content_.warnings.push_back("no settings in " + name_);
     } else if (root.IsMap()) {
@@ -148,11 +150,16 @@ class Reader {
     }
   }
 
-  // "defaults: &name {...}" exists to be merged elsewhere, so its key is not a misspelling.
+  // "defaults: &name {...}" exists to be merged elsewhere, so its key is not a misspelling. If
+  // nothing refers to it, it may hold a safeguard that would be lost.
   bool defines_anchor(const YAML::Node& key, const YAML::Node& value) const {
     const auto start = static_cast<size_t>(value.Mark().pos);
     const bool alias = value.Mark().pos < key.Mark().pos;
-    return value.IsMap() && !alias && start < text_.size() && text_[start] == '&';
+    if (!value.IsMap() || alias || start >= text_.size() || text_[start] != '&') return false;
+    const std::string_view anchor = text_.substr(start + 1);
+    const std::string reference =
+        '*' + std::string(anchor.substr(0, anchor.find_first_of(" \t\n{")));
+    return schema_.safeguards.empty() || text_.find(reference) != std::string_view::npos;
   }
 
   // "<file>:<line>: <key>", without what is not there.
@@ -173,6 +180,20 @@ class Reader {
   }
 
   UnknownKey unknown_key(const YAML::Node& name, const YAML::Node& node, const std::string& key) {
+    UnknownKey unknown = unknown_key_by_spelling(name, node, key);
+    if (is_safeguard(schema_, unknown.option)) return unknown;
+    std::string words = key;
+    std::ranges::replace(words, '_', '-');
+    for (const auto& [start, safeguard] : schema_.safeguard_topics) {
+      if (!words.starts_with(start) && !last_part(words).starts_with(start)) continue;
+      unknown.option = safeguard;
+      break;
+    }
+    return unknown;
+  }
+
+  UnknownKey unknown_key_by_spelling(const YAML::Node& name, const YAML::Node& node,
+                                     const std::string& key) {
     UnknownKey unknown{.place = place(name, key), .has_value = has_value(node)};
     if (name.Scalar().starts_with(kNoBreakSpace)) {
       unknown.place += " (indented with no-break spaces)";
@@ -436,8 +457,8 @@ Result<FileContent> read_config_file(const Schema& schema, const std::string& pa
   const Result<std::string> text = read_all(path);
   if (!text.ok()) return text.status();
   Result<FileContent> content = parse_config_text(schema, path, *text);
-  // A command that fails leaves its redirected output empty.
-  if (content.ok() && content->blank) {
+  // A command that fails leaves its redirected output empty, or with only its heading.
+  if (content.ok() && !content->has_content) {
     return invalid_argument("configuration file " + path +
                             " is empty; restore its settings, or write {} to use the defaults");
   }

@@ -40,6 +40,7 @@ struct FileContent {
   std::vector<UnknownKey> misplaced;
   ListKey list_key = ListKey::kAbsent;
   bool blank = false;  // the text is only white space
+  bool has_content = false;  // besides white space, comments and "null"
 };
 
 bool is_safeguard(const Schema& schema, std::string_view option);
@@ -51,7 +52,7 @@ Schema item_schema(const Schema& schema);
 // What messages call an item's keys: "routes[1]." and the key.
 std::string item_prefix(const Schema& schema, size_t item);
 
-// Fails for a file that is blank or cannot be read at all. Errors and mistakes name file, line and
+// Fails for a file that has no content or cannot be read at all. Errors and mistakes name file, line and
 // key where there are such.
 Result<FileContent> read_config_file(const Schema& schema, const std::string& path);
 

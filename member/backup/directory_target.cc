@@ -205,11 +205,6 @@ class DirectoryTarget final : public Target {
 }  // namespace
 
 Status check_location(const std::string& location, const std::string& data_directory) {
-  // The name of a Windows share may end with a dollar sign.
-  const std::string path = location + '/';
-  if (location.starts_with('~') || path.find('$') != path.find("$/")) {
-    return invalid_argument("~ and variables are not expanded; replace them with their values");
-  }
   if (location.find(':') < location.find('/')) return {};
   const auto normal = [](const std::string& directory) {
     std::error_code error;

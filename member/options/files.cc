@@ -9,7 +9,6 @@
 
 #include "common/tls/faults.h"
 #include "member/auth/web_tokens.h"
-#include "member/backup/directory_target.h"
 #include "member/backup/open_target.h"
 #include "member/membership/initial_cluster.h"
 
@@ -97,9 +96,6 @@ void check_files(const Options& options, config::Mistakes* mistakes) {
   if (!options.backup.target.location.empty()) {
     mistakes->add("backup-to",
                   backup::check_target(options.backup.target).with_context("--backup-to"));
-    mistakes->add("backup-to",
-                  backup::check_location(options.backup.target.location, options.data_dir)
-                      .with_context("--backup-to"));
   }
   mistakes->add("auth-token", check_token_keys(options.auth_token));
   check_server(options.client_tls, "", mistakes);

@@ -360,6 +360,10 @@ config::Schema option_schema() {
   schema.file_mode = config::Schema::FileMode::kExclusive;
   // A key that etcd ignores, such as data_dir, must not take effect when a member replaces it.
   schema.etcd_file_rules = true;
+  schema.safeguard_topics = {{"backup", "backup-to"},
+                             {"audit", "audit-log"},
+                             {"client-transport", "trusted-ca-file"},
+                             {"peer-transport", "peer-trusted-ca-file"}};
   schema.safeguards = {"client-cert-auth",
                        "trusted-ca-file",
                        "client-crl-file",

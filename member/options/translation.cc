@@ -10,6 +10,7 @@
 #include "common/net/address.h"
 #include "common/net/local_addresses.h"
 #include "common/otlp/options.h"
+#include "member/backup/directory_target.h"
 
 namespace gatehouse::member {
 
@@ -407,6 +408,10 @@ void translate_storage(const OptionValues& values, Options* options, config::Mis
                      values.uint32("backup-keep-daily"),
                      values.uint32("backup-keep-weekly"),
                      values.boolean("backup-never-delete")};
+  if (const std::string& location = options->backup.target.location; !location.empty()) {
+    mistakes->add("backup-to",
+                  backup::check_location(location, options->data_dir).with_context("--backup-to"));
+  }
   options->snapshot_count = number_or(values.uint64("snapshot-count"), kDefaultSnapshotCount);
   options->snapshot_catchup_entries =
       number_or(values.uint64("snapshot-catchup-entries"), kDefaultSnapshotCatchupEntries);

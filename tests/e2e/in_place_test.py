@@ -158,10 +158,11 @@ class InPlace(Case):
                     self.assertEqual(self.check(program, right.replace("\n", end).encode(encoding))[:2],
                                      (0, "the configuration is right\n"))
                     self.assertEqual(self.check(program, wrong.replace("\n", end).encode(encoding))[:2], (1, lines))
-            code, _, err = self.check(program, b"# only a comment\n")
+            code, _, err = self.check(program, b"{}")
             self.assertEqual((code, "no settings in" in err), (0, True), err)
-            code, out, _ = self.check(program, b"")
-            self.assertEqual((code, "F is empty" in out), (1, True), out)
+            for text in (b"", b"# only a comment\n"):
+                code, out, _ = self.check(program, text)
+                self.assertEqual((code, "F is empty" in out), (1, True), out)
 
 
 if __name__ == "__main__":

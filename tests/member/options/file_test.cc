@@ -217,7 +217,14 @@ TEST(ConfigFiles, AreRefusedIfASafeguardWouldBeIgnored) {
             "did you mean client-transport-security.client-cert-auth?"},
            {"peer-transport-security: {allowed_cn: [a]}", "allowed_cn: unknown key"},
            {"client-transport-security: {crl-file: l}", "available only as a flag"},
+           {"client-transport-security: {cert-file: c, trusted-ca: ca}", "trusted-ca: unknown key"},
+           {"client-transport-security: {ca-file: ca}", "ca-file: unknown key"},
+           {"client_transport_security: {client-cert-auth: true}", "security: unknown key"},
+           {"peer-transport-security: {peer-trusted-ca-file: ca}", "ca-file: unknown key"},
+           {"socket-options: {backup-to: /b}", "backup-to: unknown key"},
+           {"backup-dir: /b", "backup-dir: unknown key"},
            {"", " is empty; restore its settings"},
+           {"# only comments\n", " is empty; restore its settings"},
        }) {
     SCOPED_TRACE(text);
     const config::Exit exit = failure(text);
@@ -237,7 +244,7 @@ TEST(ConfigFiles, MayHaveWhatEtcdIgnoresIfNoSafeguardIsLost) {
   for (const char* text :
        {"data_dir: /d", "owner: me", "hostname: h", "endpoint: e", "client-cert-auth: false",
         "backup_to: /a\nbackup-to: /b", "client-transport-security:\n  ca-file:\n",
-        "name: a\n---\nname: b", "name: a\n---\n,", "# only comments\n"}) {
+        "name: a\n---\nname: b", "name: a\n---\n,", "{}"}) {
     SCOPED_TRACE(text);
     EXPECT_THAT(from_file(text).warnings,
                 Contains(testing::AnyOf(HasSubstr("ignored"), HasSubstr("no settings"))));

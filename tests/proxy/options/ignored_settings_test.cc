@@ -51,7 +51,12 @@ TEST(IgnoredSettings, InTheFileAreRefused) {
            {"client-crl-file: l", "--client-crl-file needs --trusted-ca-file"},
            {"endpoints: https://a:1,http://b:1\ncacert: ca", "http://b:1 would be reached without"},
            {"endpoints: http://a:1\ncert: c\nkey: k", "despite --cert; use https://"},
+           {"defaults: &d {namespace: /a/}", ":1: defaults: unknown key"},
+           {"namespace: /$(TEAM)/", "variables are not expanded"},
+           {"namespace: $TEAM", "variables are not expanded"},
            {"", " is empty; restore its settings"},
+           {"# generated\n", " is empty; restore its settings"},
+           {"null", " is empty; restore its settings"},
            {"\xef\xbb\xbf \r\n", " is empty; restore its settings"},
        }) {
     SCOPED_TRACE(text);
@@ -73,10 +78,17 @@ TEST(IgnoredSettings, InTheEnvironmentAreRefused) {
   }
 }
 
+TEST(IgnoredSettings, AnEmptyFlagIsRefusedIfItOverridesNothing) {
+  for (const std::string flag : {"--namespace", "--trusted-ca-file", "--config-file", "--cacert"}) {
+    expect_refusal({flag + "="}, {}, flag + " is empty");
+  }
+}
+
 TEST(IgnoredSettings, AreNotThese) {
   for (const char* text :
-       {"{}", "# only comments\n", "advertise-client-url: ''", "connect-timeout: 3000000000",
-        "max-stale: 0", "threads: 1\n---\nservices: []\n---\nd: &d {port: 1}\ntemplates: []\n---\n",
+       {"{}", "d: &d {threads: 1}\n<<: *d", "# none\n---\n{}", "advertise-client-url: ''",
+        "connect-timeout: 3000000000", "max-stale: 0",
+        "threads: 1\n---\nservices: []\n---\nd: &d {port: 1}\ntemplates: [*d]\n---\n",
         "cacert: ca\nroutes: [{name: a, hosts: a, endpoints: 'http://a:1'}]"}) {
     SCOPED_TRACE(text);
     const testing::ConfigFile file(text);
