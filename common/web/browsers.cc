@@ -34,6 +34,11 @@ bool is_forwarded(const http::RequestHead& head) {
                              [&](auto name) { return head.headers.get(name).has_value(); });
 }
 
+// nginx names no client unless it is told to, but it closes its connections, which browsers do not.
+bool is_relayed(const http::RequestHead& head) {
+  return is_forwarded(head) || head.headers.get("connection") == "close";
+}
+
 bool has_json_body(const http::RequestHead& head) {
   const std::string_view type = head.headers.get("content-type").value_or("");
   return ascii::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json");
@@ -50,7 +55,10 @@ bool is_named_so(std::string_view authority) {
 
 bool is_own_origin(std::string_view origin, const http::RequestHead& head) {
   const size_t scheme = origin.find("://");
-  return scheme != std::string_view::npos && origin.substr(scheme + 3) == head.authority;
+  if (scheme == std::string_view::npos) return false;
+  // A page of another origin cannot set that header without a preflight.
+  const std::string_view authority = origin.substr(scheme + 3);
+  return authority == head.authority || authority == head.headers.get("x-forwarded-host");
 }
 
 bool names_other_origin(const http::RequestHead& head) {
@@ -76,7 +84,9 @@ bool may_be_rebound(const http::ServerStream& stream, const std::vector<std::str
   if (!is_loopback_peer(stream.peer().address)) return false;
   if (!head.headers.get("origin") && !is_from_browser(head)) return false;
   // Browsers send Fetch Metadata to a name only over TLS, which a local reverse proxy has ended.
-  if (head.headers.get("sec-fetch-site") && is_forwarded(head)) return false;
+  if (head.headers.get("sec-fetch-site") && is_relayed(head)) return false;
+  // A WebSocket has none, but its origin shows the same.
+  if (head.headers.get("origin") == "https://" + head.authority) return false;
   return !is_own_host(head, own_hosts);
 }
 
@@ -87,8 +97,10 @@ bool is_for_other_origin(const http::RequestHead& head) {
     return head.method != "GET" || head.headers.get("sec-fetch-mode") != "navigate";
   }
   // Without Fetch Metadata, the server's own page looks foreign behind a reverse proxy that
-  // rewrites the host. It posts JSON, for which a foreign page would have needed a preflight.
-  return head.method != "POST" || !has_json_body(head) || !is_forwarded(head);
+  // rewrites the host. A foreign page would have failed at the preflight that these requests need.
+  const bool needs_preflight = head.method == "PUT" || head.method == "DELETE" ||
+                               (head.method == "POST" && has_json_body(head));
+  return !needs_preflight || !is_relayed(head);
 }
 
 }  // namespace
@@ -100,7 +112,9 @@ bool may_be_forged(const http::RequestHead& head) {
 bool is_from_browser(const http::RequestHead& head) {
   const http::Headers& headers = head.headers;
   if (headers.get("sec-fetch-site")) return true;
-  if (headers.get("user-agent").value_or("").starts_with("Mozilla/")) return true;
+  const std::string_view agent = headers.get("user-agent").value_or("");
+  if (agent.starts_with("Mozilla/") && agent.find("PowerShell") == std::string_view::npos)
+    return true;
   // Firefox lets a page replace the User-Agent. Node.js sends Accept-Language too, but with a
   // Sec-Fetch-Mode, which a page cannot set.
   return headers.get("accept-language") && !headers.get("sec-fetch-mode");
