@@ -79,7 +79,7 @@ CredentialSettings read_credential_settings(const Environment& environment) {
                        get("AWS_ROLE_SESSION_NAME")},
       .credentials_file = path("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"),
       .config_file = path("AWS_CONFIG_FILE", "~/.aws/config"),
-      .profile = get("AWS_PROFILE", "default"),
+      .profile = get("AWS_PROFILE", get("AWS_DEFAULT_PROFILE", "default")),
       .sts_url = get("AWS_ENDPOINT_URL_STS", environment("AWS_ENDPOINT_URL"))};
 }
 
