@@ -106,7 +106,9 @@ void RaftSide::start_backup() {
   std::string description = options_.name;
   for (const std::string& url : url_texts(options_.advertise_client_urls)) description += " " + url;
   backup_->start({loop(), *replica_, state_.parts(), quota_bytes(options_), minimum_ttl,
-                  replace_invalid_utf8(description), configured_cluster_id(options_)});
+                  replace_invalid_utf8(description), [this](const membership::Members& members) {
+                    return configured_cluster_id(options_, members);
+                  }});
 }
 
 void RaftSide::start_autopilot() {

@@ -61,12 +61,19 @@ uint64_t founded_cluster_id(const std::vector<membership::Member>& founders) {
   return membership::cluster_id(std::move(ids));
 }
 
-uint64_t configured_cluster_id(const Options& options) {
-  if (!options.discovery_srv.empty() || !options.discovery.endpoints.empty()) return 0;
+uint64_t configured_cluster_id(const Options& options, const membership::Members& current) {
+  const std::string& token = options.initial_cluster_token;
+  const bool discovered = !options.discovery_srv.empty() || !options.discovery.endpoints.empty();
   const Result<membership::InitialCluster> initial =
       membership::parse_initial_cluster(options.initial_cluster);
-  if (!initial.ok()) return 0;
-  return founded_cluster_id(membership::initial_members(*initial, options.initial_cluster_token));
+  if (!discovered && initial.ok() && initial->size() >= current.by_id.size()) {
+    return founded_cluster_id(membership::initial_members(*initial, token));
+  }
+  std::vector<uint64_t> ids;
+  ids.reserve(current.by_id.size());
+  for (const auto& [id, member] : current.by_id)
+    ids.push_back(membership::member_id(member.peer_urls, token));
+  return membership::cluster_id(std::move(ids));
 }
 
 std::vector<membership::Member> members_of_restart(const Options& options) {

@@ -30,8 +30,9 @@ Result<InitialMembers> choose_initial_members(const Options& options,
 
 // The ID of the cluster that these members found.
 uint64_t founded_cluster_id(const std::vector<membership::Member>& founders);
-// The same for the members of --initial-cluster. 0 if they are discovered.
-uint64_t configured_cluster_id(const Options& options);
+// The same for the members of --initial-cluster, or for the current ones if they are discovered or
+// the cluster has outgrown that list.
+uint64_t configured_cluster_id(const Options& options, const membership::Members& current);
 
 // Of a later start: the log knows the members, and flags count as long as there is nothing in it.
 // DNS is not asked again: a member whose first start ended that early learns from the others, as a

@@ -181,6 +181,17 @@ class Founding(backup_support.Case):
         start_together(*members)
         self.assertEqual(values(late), {})
 
+    def test_a_cluster_that_has_outgrown_its_first_member(self):
+        first, second = members = self.members(2)
+        first.argv.append(f"--initial-cluster={first.name}={first.peer_url}")
+        first.start()
+        self.ctl(first, "member", "add", second.name, "--learner", f"--peer-urls={second.peer_url}")
+        wait_for_backup(first, put(first, "k"))
+        self.wipe(first)
+        first.argv.pop()
+        for member in members:
+            self.assert_refuses(member, "over its own backup")
+
     def test_a_late_founder_with_the_autopilot_joins(self):
         *early, late = self.members(3)
         start_together(*early)

@@ -233,7 +233,7 @@ class ThreadedService final : public Service, private Source {
             .history = cluster.history(),
             .description = deps_->description,
             .confirmed_ms = confirmed,
-            .configured_id = deps_->configured_id};
+            .configured_id = deps_->configured_id(*members)};
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }

@@ -38,7 +38,7 @@ class Service {
     // The configured name and client URLs. At first, the stored ones may be those of a copied
     // member.
     std::string description;
-    uint64_t configured_id = 0;  // see Header
+    std::function<uint64_t(const membership::Members&)> configured_id;  // see Header; any thread
   };
 
   using OpenTarget = std::function<Result<std::unique_ptr<Target>>(const TargetOptions&)>;
