@@ -232,6 +232,10 @@ void Call::on_message(std::string_view message) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
   }
   answered();
+  if (!upstream_.list_.choice().served() &&
+      (changes_ || rpc::find(options_.metadata, usage::kForwardedFor))) {
+    upstream_.change_list([](EndpointList& list) { list.on_served(); });
+  }
   endpoint_->on_response();
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();

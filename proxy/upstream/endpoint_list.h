@@ -110,6 +110,7 @@ class EndpointList {
   // Chooses the cluster as at the start. Does nothing while the chosen one serves, or if there is
   // no other to choose, because SIGHUP is also sent routinely.
   void choose_again(uint64_t now_ms);
+  void on_served() { choice_.on_served(); }
   void request_lookup(const std::string& name, Lookup when);
   // After an error, the name keeps its addresses.
   void on_lookup(const std::string& name, Result<std::vector<std::string>> ips, uint64_t now_ms);

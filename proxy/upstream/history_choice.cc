@@ -77,8 +77,8 @@ Choice choose(const ChoiceFacts& f) {
   if (f.first) return f.contested || f.lone_force ? Choice::kUseNone : Choice::kChange;
   if (f.outvoted_rival) return Choice::kStay;
   if (f.may_yield) return f.both_lead ? Choice::kUseNone : Choice::kStay;
-  if (f.unrelated && !f.replaces) return Choice::kStay;
-  return f.contested ? Choice::kStay : Choice::kChange;
+  if ((f.unrelated && !f.replaces) || f.contested) return Choice::kStay;
+  return f.unrelated && f.guess_has_served ? Choice::kUseNone : Choice::kChange;
 }
 
 void HistoryChoice::update(std::span<const ReportedHistory> endpoints, uint64_t now_ms) {
@@ -108,7 +108,7 @@ void HistoryChoice::forget() {
 }
 
 bool HistoryChoice::excludes(const ReportedHistory& report) const {
-  if (chosen_.known() && is_founding(report.history())) return true;
+  if (uses_no_cluster_ || (chosen_.known() && is_founding(report.history()))) return true;
   if (report.id() != 0 && id() != 0) return report.id() != id();
   return etcd::histories_differ(report.cluster_id(), cluster_id_);
 }
@@ -151,6 +151,12 @@ bool HistoryChoice::is_replaced_by(const ReportedHistory& candidate, int64_t vot
          !is_rival(candidate.history()) && !any_own(&ReportedHistory::current);
 }
 
+// A member that has disowned its history has settled that the guess was wrong.
+bool HistoryChoice::guess_has_served(std::span<const ReportedHistory> endpoints) const {
+  return served_ && !confirmed_ &&
+         count_in_history(endpoints, chosen_.id, std::mem_fn(&ReportedHistory::disowned)) == 0;
+}
+
 void HistoryChoice::change_to(const etcd::History& history, uint64_t cluster_id, bool first) {
   const std::string forgotten = std::exchange(forgotten_, {});
   chosen_ = history;
@@ -165,6 +171,7 @@ void HistoryChoice::change_to(const etcd::History& history, uint64_t cluster_id,
 // Decides only where one side has no history. etcd may hide its leader from the proxy, so every
 // reachable member counts as active.
 void HistoryChoice::update_by_cluster_id(std::span<const ReportedHistory> endpoints) {
+  uses_no_cluster_ = false;
   const auto votes = [&](const ReportedHistory& of) -> int64_t {
     if (!of.current() || of.cluster_id() == 0) return 0;
     return std::ranges::count_if(endpoints, [&](const ReportedHistory& each) {
@@ -190,9 +197,11 @@ void HistoryChoice::update_by_cluster_id(std::span<const ReportedHistory> endpoi
       .unrelated = true,
       .replaces = is_replaced_by(candidate, votes(candidate), endpoints),
       .contested = std::ranges::any_of(endpoints, ties),
+      .guess_has_served = guess_has_served(endpoints),
   };
   const Choice choice = choose(facts);
-  if (choice == Choice::kUseNone) cluster_id_ = kUndecided;
+  if (choice == Choice::kUseNone && facts.first) cluster_id_ = kUndecided;
+  uses_no_cluster_ = choice == Choice::kUseNone && !facts.first;
   if (choice == Choice::kChange) change_to({}, candidate.cluster_id(), facts.first);
 }
 
@@ -246,6 +255,7 @@ ChoiceFacts HistoryChoice::gather(std::span<const ReportedHistory> endpoints,
                                                 standing(endpoints, each, possible) <=
                                                     standing(endpoints, candidate, active);
                                        }),
+      .guess_has_served = guess_has_served(endpoints),
       // After a reboot, the proxy may be up before the majority is.
       .lone_force = candidate.history().origin == Origin::kForced && candidate.is_new(now_ms) &&
                     2 * std::ranges::count_if(endpoints, answered) < std::ssize(endpoints),

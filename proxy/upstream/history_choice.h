@@ -83,6 +83,8 @@ struct ChoiceFacts {
   bool unrelated = false;     // it has no known ancestry in common with the one in use
   bool replaces = false;      // most endpoints report it, as a restore or against a mere guess
   bool contested = false;     // another history ties with it, or would win after an election
+  // The one in use is a mere guess, but clients have relied on it.
+  bool guess_has_served = false;
   bool lone_force = false;    // it is newly seen and forced, and most endpoints have not answered
 };
 
@@ -100,13 +102,16 @@ class HistoryChoice {
   void update(std::span<const ReportedHistory> endpoints, uint64_t now_ms);
   // The next update() chooses as at the start. Only a different result counts as a change.
   void forget();
+  // The chosen cluster has answered a client.
+  void on_served() { served_ = true; }
+  bool served() const { return served_; }
   // 0: no history has been active yet.
   uint64_t id() const { return uses_none_ ? kUndecided : chosen_.id; }
   // What an endpoint must have that has not reported yet; 0 if no endpoint has a history.
   uint64_t expected_id() const { return id() == 0 && any_known_ ? kUndecided : id(); }
   // 0: unknown. kUndecided: several clusters have equally many endpoints.
   uint64_t cluster_id() const { return cluster_id_; }
-  bool undecided() const { return uses_none_ || cluster_id_ == kUndecided; }
+  bool undecided() const { return uses_none_ || uses_no_cluster_ || cluster_id_ == kUndecided; }
   // Whether an endpoint with this report must get no requests.
   bool excludes(const ReportedHistory& report) const;
   // The last choice, in the format of ReportedHistory::describe().
@@ -122,6 +127,7 @@ class HistoryChoice {
   bool is_related(const ReportedHistory& candidate) const;
   bool is_replaced_by(const ReportedHistory& candidate, int64_t votes,
                       std::span<const ReportedHistory> endpoints) const;
+  bool guess_has_served(std::span<const ReportedHistory> endpoints) const;
   ChoiceFacts gather(std::span<const ReportedHistory> endpoints, const ReportedHistory& candidate,
                      uint64_t now_ms);
   void note_rivals(std::span<const ReportedHistory> endpoints, uint64_t now_ms);
@@ -133,7 +139,9 @@ class HistoryChoice {
   std::string forgotten_;  // describe() before forget(), until the next choice
   // False while the first choice is a guess: most endpoints have never reported it.
   bool confirmed_ = false;
+  bool served_ = false;
   bool uses_none_ = false;
+  bool uses_no_cluster_ = false;  // the same, by cluster ID
   bool any_known_ = false;
   std::vector<uint64_t> rivals_;
   uint64_t yield_by_ms_ = UINT64_MAX;

@@ -14,18 +14,21 @@ namespace gatehouse::upstream {
 namespace {
 
 TEST(Choose, ChangesOnlyWhenNothingSpeaksAgainstIt) {
-  constexpr std::array kFlags = {
-      &ChoiceFacts::active,    &ChoiceFacts::first,          &ChoiceFacts::may_yield,
-      &ChoiceFacts::both_lead, &ChoiceFacts::outvoted_rival, &ChoiceFacts::unrelated,
-      &ChoiceFacts::replaces,  &ChoiceFacts::contested,      &ChoiceFacts::lone_force};
+  constexpr std::array kFlags = {&ChoiceFacts::active,         &ChoiceFacts::first,
+                                 &ChoiceFacts::may_yield,      &ChoiceFacts::both_lead,
+                                 &ChoiceFacts::outvoted_rival, &ChoiceFacts::unrelated,
+                                 &ChoiceFacts::replaces,       &ChoiceFacts::contested,
+                                 &ChoiceFacts::lone_force,     &ChoiceFacts::guess_has_served};
   for (unsigned bits = 0; bits < 1U << kFlags.size(); ++bits) {
     ChoiceFacts f;
     for (size_t i = 0; i < kFlags.size(); ++i) f.*kFlags[i] = ((bits >> i) & 1U) != 0;
     const bool keeps_its_own = f.outvoted_rival || f.may_yield || (f.unrelated && !f.replaces);
     const bool doubtful = f.contested || (f.first ? f.lone_force : keeps_its_own);
-    EXPECT_EQ(choose(f) == Choice::kChange, f.active && !doubtful) << bits;
+    const bool strands_clients = !f.first && !doubtful && f.unrelated && f.guess_has_served;
+    EXPECT_EQ(choose(f) == Choice::kChange, f.active && !doubtful && !strands_clients) << bits;
     const bool two_leaders = f.may_yield && f.both_lead && !f.outvoted_rival;
-    EXPECT_EQ(choose(f) == Choice::kUseNone, f.active && (f.first ? doubtful : two_leaders))
+    EXPECT_EQ(choose(f) == Choice::kUseNone,
+              f.active && (f.first ? doubtful : two_leaders || strands_clients))
         << bits;
   }
 }

@@ -244,6 +244,20 @@ TEST_F(WrongServer, AMajorityCorrectsAChoiceMadeDuringAnOutage) {
   EXPECT_EQ(written(), "m2m3");
 }
 
+TEST_F(WrongServer, AMajorityDoesNotTakeClientsFromTheClusterThatHasServedThem) {
+  for (const bool gatehouse : {false, true}) {
+    if (gatehouse) set_histories(Origin::kRestored, {{9, 1}});
+    route({"m1:1", kNobody, kNobody});
+    cluster.rig.network.reset_all(kOther);
+    start_proxy();
+    EXPECT_EQ(written(), "m1");
+    route({"m1:1", kOther, kOther});
+    cluster.rig.sim.advance(3000);
+    EXPECT_EQ(cluster.puts[kOther], 0);
+    expect_to_follow_on_request();
+  }
+}
+
 TEST_F(WrongServer, ATieAtTheStartUsesNeitherCluster) {
   route({kOther, "m2:1", kNobody});
   start_proxy();
