@@ -232,7 +232,8 @@ std::optional<Tree> Store::at(int64_t revision) const {
   return after == steps_.begin() ? oldest_tree_ : (*std::prev(after))->tree;
 }
 
-bool Store::unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range) const {
+bool Store::unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range,
+                            Deletions deletions) const {
   const auto is_old = [revision](const Entry& entry) {
     return entry.revisions().modified <= revision;
   };
@@ -244,7 +245,7 @@ bool Store::unchanged_since(int64_t revision, const Tree& tree, const KeyRange& 
     before->part(range).diff(tree.part(range), [&](const Entry&, bool) { unchanged = false; });
     return unchanged;
   }
-  if (last_deletion_.load() > revision) return false;
+  if (deletions == Deletions::kRuledOut && last_deletion_.load() > revision) return false;
   tree.visit(range, [&](const Entry& entry) { return unchanged = is_old(entry); });
   return unchanged;
 }

@@ -120,9 +120,12 @@ class Store {
 
   // --- What a permission covers. Any thread, but set_access_version() is the feed's.
 
+  // Beyond the window, the store knows only that some key has been deleted, but not which.
+  enum class Deletions : uint8_t { kRuledOut, kUnlessUnknown };
   // Whether `range` has the same keys and values in `tree` as it had at `revision`. False if that is
   // not known. `tree` is this store's, of a later revision.
-  bool unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range) const;
+  bool unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range,
+                       Deletions deletions) const;
   // The feed's member has announced this oldest valid version (etcd/access_grant.h) for what follows.
   // 0: it announces none, and lets watchers continue whatever happens to their permissions.
   void set_access_version(uint64_t version);

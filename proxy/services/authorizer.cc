@@ -52,10 +52,10 @@ std::string encode_permission_check(const KeyRange& range, bool serializable) {
 }
 
 bool covers(PermittedAt permission, const mirror::Store& store, const mirror::Tree& tree,
-            int64_t revision, const KeyRange& range) {
+            int64_t revision, const KeyRange& range, mirror::Store::Deletions deletions) {
   return revision <= permission.revision ||
          store.permission_holds(permission.access_version, revision) ||
-         store.unchanged_since(permission.revision, tree, range);
+         store.unchanged_since(permission.revision, tree, range, deletions);
 }
 
 struct PermissionQuestion final : Misses::Waiter {

@@ -52,7 +52,7 @@ std::string encode_permission_check(const etcd::KeyRange& range, bool serializab
 
 // Whether a permission covers what `tree`, the store's at `revision`, has in `range`.
 bool covers(PermittedAt permission, const mirror::Store& store, const mirror::Tree& tree,
-            int64_t revision, const etcd::KeyRange& range);
+            int64_t revision, const etcd::KeyRange& range, mirror::Store::Deletions deletions);
 
 class Authorizer {
  public:

@@ -271,7 +271,11 @@ class Range : public rpc::ServerHandler,
       if (!query_.serializable) mirror_->store.note_anonymous_access(needed_);
       permitted_.revision = std::max(permitted_.revision, mirror_->store.anonymous_revision());
     }
-    return covers(permitted_, mirror_->store, tree, revision, query_.range());
+    // In an outage nobody can be asked, and a key's absence shows no value.
+    using Deletions = mirror::Store::Deletions;
+    const bool outage = query_.serializable && !member_answered_.value_or(reader_.member_answers());
+    return covers(permitted_, mirror_->store, tree, revision, query_.range(),
+                  outage ? Deletions::kUnlessUnknown : Deletions::kRuledOut);
   }
 
   // The keys have changed since the permission was given. A member is asked once more. After that,

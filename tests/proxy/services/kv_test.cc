@@ -219,6 +219,15 @@ TEST_F(GuardedRead, InAnOutageChangedKeysAreShownAsTheyWerePermitted) {
   EXPECT_EQ(header_revision_, 5);
 }
 
+TEST_F(GuardedRead, InAnOutageADeletionElsewhereHidesNoUnchangedKey) {
+  disable_authentication();
+  put("other", "v");
+  erase("other");
+  mirror_.store.compact(mirror_.store.revision() + 1);  // the older trees are gone
+  outage_ = true;
+  EXPECT_EQ(poll({}), "public");
+}
+
 TEST_F(GuardedRead, InAnOutageNoAnswerGoesBackInTime) {
   disable_authentication();
   put("other", "v");
