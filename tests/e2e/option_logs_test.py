@@ -41,10 +41,10 @@ class OptionLogs(support.Case):
                          {("", "1ns"), ("read-only range ", "1ns")})
 
     def test_start_line_has_typed_effective_values(self) -> None:
-        member = self.member("--snapshot-catchup-entries=100", "--v2-deprecation=gone", "--max-wals=7", "--pre-vote=false")
+        member = self.member("--snapshot-catchup-entries=100", "--v2-deprecation=gone", "--max-wals=7", "--pre-vote=false", "--cors=*")
         start, = cluster.wait_for(lambda: lines(member, "starting an etcd server"), "the start line")
         expected = {"snapshot-catchup-entries": 100, "v2-deprecation": "write-only", "max-wals": 7, "pre-vote": False,
-                    "quota-backend-bytes": 2 << 30, "listen-client-urls": [member.client_url], "cors": [], "name": "m0",
+                    "quota-backend-bytes": 2 << 30, "listen-client-urls": [member.client_url], "cors": ["*"], "name": "m0",
                     "discovery-insecure-transport": True}
         self.assertEqual({name: start[name] for name in expected}, expected)
 

@@ -129,7 +129,6 @@ ROWS = {
     "tests/lib/dependencies.sh": "runner/tools",
     "CHANGELOG.md": "compatibility/differences",
     "tests/lib/latest_release": "compatibility/*",
-    "tests/e2e/released_setups": "e2e/released_setups",
     "tests/lib/released_links": "pages",
     "tests/lint": "lint/pass_cache",
     "tests/oracle": "conformance/member-grpc-* cluster/mixed",

@@ -106,7 +106,7 @@ class Tools(unittest.TestCase):
     def test_a_prerequisite_fails_in_a_stage_that_does_not_declare_it(self):
         needs = "GATEHOUSE_STAGE_NEEDS=" + ":".join(stages.STAGES["default"].needs)
         for command in (stages.ETCD_37, stages.ETCD_36, stages.GO_CLIENT, *stages.DRIVERS, stages.HISTORY_CHECKER,
-                        stages.DASHBOARD_VALIDATOR, stages.LATEST_RELEASE, stages.RELEASE_5D0C108):
+                        stages.DASHBOARD_VALIDATOR, stages.LATEST_RELEASE):
             done = self.command("env", needs, *f"{catalog.ROOT}/{command}".rsplit(" ", command.count(" ")), check=False)
             self.assertEqual(done.returncode, 1)
             self.assertIn(f"does not list '{command}' in its needs", done.stderr)
