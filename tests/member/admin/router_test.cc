@@ -340,7 +340,8 @@ TEST_F(RouterTest, WrongMethodsAndPaths) {
       EXPECT_EQ(header("allow"), "GET");
     }
   }
-  for (const char* path : {"/", "/healthz", "/v2/keys", "/members", "/version/", "/debug/pprof/"}) {
+  EXPECT_EQ(get("/debug/pprof/"), "404 404 page not found\n");
+  for (const char* path : {"/", "/healthz", "/v2/keys", "/members", "/version/"}) {
     EXPECT_EQ(ask("GET", path, {{"origin", "http://" + host_}}), "404 404 page not found\n")
         << path;
     EXPECT_EQ(header("content-type"), "text/plain; charset=utf-8");

@@ -120,8 +120,8 @@ TEST(Options, EachIsTakenByFlagAndVariable) {
       words.insert(words.end(), more.begin(), more.end());
       return words;
     };
-    // An empty list of outputs or suites is one empty name; see the refusals.
-    if (option.name == "cipher-suites") continue;
+    // As in etcd, an empty list of suites or origins is one empty name; see the refusals.
+    if (option.name == "cipher-suites" || option.name == "cors") continue;
     options(with({"--" + option.name + "=" + text}));
     options(with({"-" + option.name + "=" + text}));
     if (option.type != config::Type::kBool && !option.value_optional) {
@@ -329,7 +329,8 @@ TEST(Options, ACheckOfCertificatesThatWouldAdmitEveryoneIsRefused) {
            {{"--peer-client-cert-auth"}, "--peer-client-cert-auth needs an https://"},
            {{"--client-crl-file=l", "--auto-tls", metrics}, "--client-crl-file needs --trusted-ca"},
            {{"--client-cert-allowed-hostname=a"}, "--client-cert-allowed-hostname needs"},
-           {{"--peer-client-cert-auth", "--peer-auto-tls", peers}, "needs --peer-trusted-ca-file"},
+           {{"--peer-client-cert-auth", "--peer-auto-tls", peers},
+            "--peer-client-cert-auth needs --peer-trusted-ca-file"},
            {{"--peer-crl-file=l"}, "--peer-crl-file needs --peer-trusted-ca-file"},
            {{"--peer-cert-allowed-cn=a", "--peer-auto-tls", peers}, "--peer-cert-allowed-cn needs"},
        }) {

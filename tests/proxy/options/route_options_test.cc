@@ -29,7 +29,7 @@ routes:
     hosts: [Billing.Internal., 10.0.0.1]
     namespace: /billing/
   - name: logs
-    listen-addr: 127.0.0.1:23791,:0
+    listen-addr: 127.0.0.1:23791,localhost:0
     endpoints: https://l:1,m:1
     cert: /c
     key: /k
