@@ -39,7 +39,7 @@ struct FileContent {
   int second_document_line = 0;
   std::vector<UnknownKey> misplaced;
   ListKey list_key = ListKey::kAbsent;
-  bool blank = false;  // the text is only white space
+  bool blank = false;        // the text is only white space
   bool has_content = false;  // besides white space, comments and "null"
 };
 

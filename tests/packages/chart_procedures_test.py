@@ -112,6 +112,7 @@ class Procedures(controllers.Case):
         self.shell("helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values "
                    f"--set image.tag=pinned,auth.shellImage= {WAIT}")
         first = self.running["gatehouse-member-0"]
+        assert first.container
         self.assertEqual(first.container.environment["ETCD_INITIAL_CLUSTER_STATE"], "existing")
         self.shell(f"{UPGRADE} --set image.tag= {WAIT}")
         self.assertIsNot(self.running["gatehouse-member-0"], first)
