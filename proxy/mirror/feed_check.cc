@@ -158,7 +158,7 @@ void Feed::on_checked(bool authenticated, const rpc::CallResult& result,
     mirror_.clear_suspicions(asked_suspicions_);
     cleared_ms_ = asked_ms_;
     cleared_revision_ = revision;
-    mirror_.store.note_anonymous_access(revision);
+    mirror_.store.note_anonymous_access(revision, asked_ms_);
   }
   open_or_deny();
   if (mirror_.store.revision() >= revision) {

@@ -133,9 +133,14 @@ class Store {
   // Whether the announcements show that a permission of this version still held at `revision`,
   // which has been published. An anonymous client has version 0.
   bool permission_holds(uint64_t granted_version, int64_t revision) const;
-  // A member has answered an anonymous request at this revision.
-  void note_anonymous_access(int64_t revision) { raise(anonymous_revision_, revision); }
+  // A member has answered an anonymous request at this revision. It was asked at `asked_ms` or later.
+  void note_anonymous_access(int64_t revision, uint64_t asked_ms = 0) {
+    raise(anonymous_revision_, revision);
+    raise(anonymous_ms_, asked_ms);
+  }
   int64_t anonymous_revision() const { return anonymous_revision_.load(); }
+  // A time at which anonymous_revision() had not been superseded. Read it before the revision.
+  uint64_t anonymous_ms() const { return anonymous_ms_.load(); }
   // A client has been answered at this revision, so no later answer may go back before it.
   void note_shown(int64_t revision) { raise(shown_revision_, revision); }
   int64_t shown_revision() const { return shown_revision_.load(); }
@@ -179,6 +184,7 @@ class Store {
   std::atomic<uint64_t> access_version_{0};
   std::atomic<int64_t> announced_after_{0};  // access_version_ applies to later revisions
   std::atomic<int64_t> anonymous_revision_{0};
+  std::atomic<uint64_t> anonymous_ms_{0};
   std::atomic<int64_t> shown_revision_{0};
   std::atomic<size_t> published_tree_bytes_{0};
   std::atomic<size_t> window_bytes_{0};   // changes under the mutex

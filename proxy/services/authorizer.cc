@@ -209,7 +209,7 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
   const uint64_t until_ms = question.asked_ms + kValidMs;
   const etcd::ResponseHeader header =
       allowed ? mirror::header_of(response) : etcd::ResponseHeader();
-  const PermittedAt at{header.revision, question.grant.version};
+  const PermittedAt at{header.revision, question.grant.version, question.asked_ms};
   if (allowed && question.renewed.empty()) {
     recent_.remember(question.credentials, question.asked(), /*allowed=*/true, until_ms, at);
     on_allowed(question, question.asked(), at);

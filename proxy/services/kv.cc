@@ -82,7 +82,8 @@ class Range : public rpc::ServerHandler,
                                              ": not a duration such as 500ms"));
       }
       bounded_ = true;
-      query_.serializable = std::chrono::milliseconds(reader_.age_ms(*mirror_)) <= *parsed;
+      max_age_ms_ = static_cast<uint64_t>(*parsed / std::chrono::milliseconds(1));
+      query_.serializable = reader_.age_ms(*mirror_) <= max_age_ms_;
     }
     if (query_.serializable) {
       needed_ =
@@ -256,6 +257,7 @@ class Range : public rpc::ServerHandler,
     if (started_us_ == 0) started_us_ = reader_.executor().now_us();
     if (!query_.serializable) mirror_->expect_probe(reader_.executor().now_ms());
     asked_at_ = mirror_->store.revision();
+    asked_ms_ = reader_.executor().now_ms();
     authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this);
   }
 
@@ -269,6 +271,7 @@ class Range : public rpc::ServerHandler,
       if (mirror_->state() == State::kFromDisk) return true;
       // The probe of a linearizable read was anonymous too.
       if (!query_.serializable) mirror_->store.note_anonymous_access(needed_);
+      permitted_.asked_ms = std::max(permitted_.asked_ms, mirror_->store.anonymous_ms());
       permitted_.revision = std::max(permitted_.revision, mirror_->store.anonymous_revision());
     }
     // In an outage nobody can be asked, and a key's absence shows no value.
@@ -279,7 +282,8 @@ class Range : public rpc::ServerHandler,
   }
 
   // The keys have changed since the permission was given. A member is asked once more. After that,
-  // or in an outage, the client gets them as they were then, unless it may have seen them newer.
+  // or in an outage, the client gets them as they were then, unless it may have seen them newer or
+  // they are too old.
   void answer_within_permission() {
     const bool member_answers = member_answered_.value_or(reader_.member_answers());
     if (query_.serializable && member_answers) {
@@ -291,6 +295,16 @@ class Range : public rpc::ServerHandler,
     if (permitted_.revision < std::max({needed_, query_.revision, int64_t{1}})) {
       return forward({mirror::Action::kForward, Forwarded::kUnauthorized,
                       /*revocable=*/query_.serializable && member_answers});
+    }
+    if (query_.serializable) {
+      const uint64_t now_ms = reader_.executor().now_ms();
+      const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
+      permitted_age_ms_ = now_ms - std::min(now_ms, permitted_.asked_ms);
+      if (permitted_age_ms_ > max_age_ms_ ||
+          (max_stale_ms != 0 && permitted_age_ms_ > max_stale_ms)) {
+        return forward({mirror::Action::kForward, Forwarded::kStale, /*revocable=*/false,
+                        /*linearize=*/bounded_});
+      }
     }
     as_of_ = permitted_.revision;
     answer();
@@ -316,8 +330,9 @@ class Range : public rpc::ServerHandler,
     if (header.revision == 0) return forward(Forwarded::kUnauthorized);
     Mirror* const mirror = reader_.find(query_.range());
     if (mirror != nullptr && mirror->verified()) mirror->set_identity(header);  // for its term
-    if (mirror != nullptr && !authenticated()) mirror->store.note_anonymous_access(header.revision);
-    permit({header.revision, grant().version});
+    if (mirror != nullptr && !authenticated())
+      mirror->store.note_anonymous_access(header.revision, asked_ms_);
+    permit({header.revision, grant().version, asked_ms_});
     member_answered_ = true;
     if (!query_.serializable) {
       // It gets what a member would have read then. The permission may not cover later writes.
@@ -414,8 +429,9 @@ class Range : public rpc::ServerHandler,
     }
     (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
     metrics.cache_hits.add();
-    const uint64_t age_ms = reader_.age_ms(*mirror_);
-    const bool old = age_ms > kOldMs && !rested(reader_.executor().now_ms());
+    const uint64_t age_ms = std::max(reader_.age_ms(*mirror_), permitted_age_ms_);
+    const bool old =
+        permitted_age_ms_ > kOldMs || (age_ms > kOldMs && !rested(reader_.executor().now_ms()));
     if (bounded_ || old || mirror_->state() == State::kFromDisk) {
       call_.send_initial_metadata({{"x-gatehouse-source", "mirror"},
                                    {"x-gatehouse-age", std::to_string(age_ms) + "ms"}});
@@ -489,6 +505,9 @@ class Range : public rpc::ServerHandler,
   Permission permission_;
   PermittedAt permitted_;
   int64_t asked_at_ = 0;     // the mirror's revision when a member was asked for the permission
+  uint64_t asked_ms_ = 0;
+  uint64_t permitted_age_ms_ = 0;     // of an answer as of the permission's revision
+  uint64_t max_age_ms_ = UINT64_MAX;  // the client's bound
   int64_t needed_ = 0;       // the least revision that the mirror must have
   int64_t as_of_ = 0;        // the revision as of which the caller may read; 0: any
   uint64_t started_us_ = 0;  // 0: did not wait

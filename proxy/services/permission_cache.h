@@ -19,6 +19,7 @@ namespace gatehouse::services {
 struct PermittedAt {
   int64_t revision = 0;         // the permission covers no later change
   uint64_t access_version = 0;  // unless this one still holds; see etcd/access_grant.h
+  uint64_t asked_ms = 0;        // `revision` was current then
 };
 
 // Thread: one.

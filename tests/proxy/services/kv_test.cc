@@ -71,7 +71,7 @@ class GuardedRead : public ::testing::Test {
     mirror_.clear_suspicions(mirror_.suspicions());
     mirror_.set_condition(
         {mirror::Contents::kProven, mirror::Audience::kAnyone, mirror::Supply::kWatch}, 1);
-    mirror_.store.note_anonymous_access(mirror_.store.revision());
+    mirror_.store.note_anonymous_access(mirror_.store.revision(), reader_.executor().now_ms());
   }
 
   // A serializable read of the keys from "k" to "l": their values, or "refused".
@@ -86,6 +86,7 @@ class GuardedRead : public ::testing::Test {
     etcdserverpb::RangeResponse response;
     EXPECT_TRUE(response.ParseFromString(recorder.messages.at(0)));
     header_revision_ = response.header().revision();
+    age_ = rpc::find(recorder.initial.value_or(rpc::Metadata()), "x-gatehouse-age").value_or("");
     std::string values = count_only ? std::to_string(response.count()) : "";
     for (const mvccpb::KeyValue& pair : response.kvs()) values += pair.value();
     return values;
@@ -110,6 +111,7 @@ class GuardedRead : public ::testing::Test {
   bool writes_meanwhile_ = false;
   uint64_t version_ = 0;  // as etcd
   int64_t header_revision_ = 0;
+  std::string age_;
   upstream::testing::OneMember member_;
   mirror::Metrics metrics_{member_.registry};
   mirror::Mirrors mirrors_{{.prefixes = {""}}};
@@ -217,6 +219,17 @@ TEST_F(GuardedRead, InAnOutageChangedKeysAreShownAsTheyWerePermitted) {
   outage_ = true;
   EXPECT_EQ(poll({}), "public");
   EXPECT_EQ(header_revision_, 5);
+}
+
+TEST_F(GuardedRead, InAnOutageAnOlderAnswerHasTheAgeOfItsPermission) {
+  disable_authentication();
+  put("k", "unconfirmed");
+  member_.rig.sim.advance(9000);
+  mirror_.confirm(mirror_.store.revision(), reader_.executor().now_ms());
+  outage_ = true;
+  EXPECT_EQ(poll({{"x-gatehouse-max-staleness", "8s"}}), "refused");
+  EXPECT_EQ(poll({{"x-gatehouse-max-staleness", "10s"}}), "public");
+  EXPECT_EQ(age_, "9000ms");
 }
 
 TEST_F(GuardedRead, InAnOutageADeletionElsewhereHidesNoUnchangedKey) {
