@@ -148,6 +148,7 @@ class Loader {
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       settle(i, from_flags[i], from_environment[i], from_file[i]);
     }
+    judge_empty();
     settle_items(path);
     judge_ignored(/*checking=*/go_on);
     return std::nullopt;
@@ -239,9 +240,20 @@ class Loader {
            !value_text(entry.type, entry.value).empty();
   }
 
-  void refuse_empty(size_t i, const std::string& place) {
-    if (schema_.etcd_file_rules || !is_safeguard(schema_, option(i).name)) return;
-    wrong(i, place + " is empty; give it a value, or remove it");
+  struct Empty {
+    std::string option;
+    Source source;
+    std::string place;
+  };
+
+  // After all values are settled.
+  void judge_empty() {
+    for (const auto& [name, source, place] : empty_) {
+      if (!is_safeguard(schema_, name)) continue;
+      if (schema_.may_be_empty != nullptr && schema_.may_be_empty(name, source, settings_))
+        continue;
+      mistakes_.push_back({name, place + " is empty; give it a value, or remove it"});
+    }
   }
 
   // "NAME=value" in its parts.
@@ -270,11 +282,15 @@ class Loader {
       const std::string name = environment_name(schema_, each);
       if (!each.hidden && name.starts_with(prefix)) names.push_back(name.substr(prefix.size()));
     }
-    const std::string nearest = nearest_name(variable.substr(prefix.size()), names);
+    // A variable may also differ from the flag by the word for the kind of its value.
+    std::string word(variable.substr(prefix.size()));
+    if (word.ends_with("_ENDPOINT_URL")) word.resize(word.rfind('_'));
+    if (std::ranges::count(names, word + "_FILE") != 0) word += "_FILE";
+    const std::string nearest = nearest_name(word, names);
     if (nearest.empty()) return warn(text);
     const std::string advice = text + suggestion(prefix + nearest);
     // Scripts have their own variables, such as ETCD_HOSTNAME, that are only a part of some name.
-    const bool meant = has_value && is_misspelling(variable.substr(prefix.size()), nearest);
+    const bool meant = has_value && is_misspelling(word, nearest);
     ignored_.push_back({.option = meant ? option(find_variable(prefix + nearest)).name : "",
                         .mistake = advice,
                         .warning = advice});
@@ -290,7 +306,7 @@ class Loader {
         continue;
       }
       if (text.empty()) {  // as unset, as in etcd
-        refuse_empty(i, std::string(name));
+        empty_.push_back({option(i).name, Source::kEnvironment, std::string(name)});
         continue;
       }
       Result<Value> value = parse_value(option(i), text);
@@ -346,11 +362,14 @@ class Loader {
            .mistake =
                key.place + ": options are read only from the first document; move it there"});
     }
-    if (!schema_.etcd_file_rules) {
-      for (const std::string& place : content.without_value) {
+    for (const auto& [name, place] : content.without_value) {
+      if (schema_.etcd_file_rules) {
+        empty_.push_back({name, Source::kFile, place});
+      } else {
         mistakes_.push_back({"", place + " is empty; give it a value, or remove it"});
       }
-    } else if (content.second_document_line > 0) {
+    }
+    if (schema_.etcd_file_rules && content.second_document_line > 0) {
       warn(path + ":" + std::to_string(content.second_document_line) +
            ": a second document, ignored; only the first one is read");
     }
@@ -435,11 +454,11 @@ class Loader {
           warn((*given)->place + " " + doubt);
         }
       }
-      // An empty flag may override another source, and an item's empty text the program.
+      // An item has no other way to do without the program's value.
       const Value empty = std::string();
-      const bool overrides = source == Source::kFlag ? environment.has_value() || file.has_value()
-                                                     : inherited && *inherited != empty;
-      if ((*given)->value == empty && !overrides) refuse_empty(i, (*given)->place);
+      if ((*given)->value == empty && (inherited == nullptr || *inherited == empty)) {
+        empty_.push_back({entry.name, source, (*given)->place});
+      }
       entry.value = std::move((*given)->value);
       entry.source = source;
       entry.line = std::move((*given)->line);
@@ -462,6 +481,7 @@ class Loader {
         item.settle(i, none, none, given[i],
                     option.in_items ? &settings_.find(option.name).value : nullptr);
       }
+      item.judge_empty();
       item.items_ = std::move(items_[n].items);
       item.settle_items(path);
       std::move(item.settings_.warnings_.begin(), item.settings_.warnings_.end(),
@@ -477,6 +497,7 @@ class Loader {
   Settings settings_;
   std::vector<FileContent> items_;
   std::vector<Ignored> ignored_;
+  std::vector<Empty> empty_;
   std::vector<Mistake> mistakes_;
 };
 

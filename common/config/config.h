@@ -117,6 +117,8 @@ struct Example {
   std::string command;  // may have several lines
 };
 
+class Settings;
+
 struct Schema {
   std::string
       program;  // for the usage line: "gatehouse-proxy" or "gatehouse-proxy grpc-proxy start"
@@ -146,11 +148,14 @@ struct Schema {
   // gets a warning.
   bool etcd_file_rules = false;
   // The options whose silent loss would expose or lose data. It is a mistake if one is misspelled
-  // or ignored, even by etcd's rules, or has a doubtful value such as "${NAME}". Except by etcd's
-  // rules, so is an empty text or variable, which is what a template leaves of a missing value.
-  std::vector<std::string> safeguards = {};
+  // or ignored, even by etcd's rules, or has a doubtful value such as "${NAME}". So is an empty text
+  // or variable, which is what a template leaves of a missing value.
+  std::vector<std::string> safeguards;
+  // If not null, excuses an empty safeguard that would make no difference to these settings.
+  bool (*may_be_empty)(std::string_view safeguard, Source source,
+                       const Settings& settings) = nullptr;
   // An unknown key that begins with the first text may have been meant as that safeguard.
-  std::vector<std::pair<std::string, std::string>> safeguard_topics = {};
+  std::vector<std::pair<std::string, std::string>> safeguard_topics;
   // Keys of the file that another schema reads: neither looked at nor unknown.
   std::vector<std::string> keys_of_others = {};
 };

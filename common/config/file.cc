@@ -282,7 +282,7 @@ class Reader {
   void read_items(const YAML::Node& name, const YAML::Node& node) {
     if (node.IsNull()) {
       content_.list_key = std::max(content_.list_key, ListKey::kWithoutValue);
-      return content_.without_value.push_back(place(name, schema_.items.key));
+      return content_.without_value.push_back({"", place(name, schema_.items.key)});
     }
     if (!node.IsSequence()) return wrong(name, schema_.items.key, "expected a list of mappings");
     content_.list_key = ListKey::kList;
@@ -310,8 +310,8 @@ class Reader {
 
   // "key:" alone gives no value. A schema in which it has a meaning declares a boolean option whose
   // name is the key with its colon.
-  void note_empty(const YAML::Node& name, const std::string& key) {
-    content_.without_value.push_back(place(name, key));
+  void note_empty(size_t index, const YAML::Node& name, const std::string& key) {
+    content_.without_value.push_back({schema_.options[index].name, place(name, key)});
     const std::string marker = key.ends_with(':') ? key : key + ':';
     for (size_t i = 0; i < schema_.options.size(); ++i) {
       if (schema_.options[i].name != marker) continue;
@@ -321,7 +321,7 @@ class Reader {
 
   void read_option(size_t index, const YAML::Node& name, const YAML::Node& node,
                    const std::string& key) {
-    if (node.IsNull()) return note_empty(name, key);
+    if (node.IsNull()) return note_empty(index, name, key);
     const Option& option = schema_.options[index];
     const bool scalar = node.IsScalar() && !option.verbatim;
     Result<Value> value = scalar ? from_scalar(option, node) : from_other(option, node);

@@ -25,6 +25,11 @@ struct UnknownKey {
   bool has_value = true;  // other than nothing, "" or false
 };
 
+struct KeyWithoutValue {
+  std::string option;  // "" for the key of the items
+  std::string place;   // "<file>:<line>: <key>"
+};
+
 struct FileContent {
   std::vector<std::optional<FileValue>> values;  // as Schema::options
   std::vector<UnknownKey> unknown;
@@ -32,8 +37,7 @@ struct FileContent {
   // Values that cannot be taken, and what else is wrong: all of it, in the order of the file.
   std::vector<Mistake> mistakes;
   std::vector<std::string> warnings;
-  // Keys without a value, those of items included: "<file>:<line>: <key>".
-  std::vector<std::string> without_value;
+  std::vector<KeyWithoutValue> without_value;  // those of items included
   // With Documents::kFirst: the line on which a second document begins, or 0, and the keys of the
   // further documents that are not Schema::keys_of_others.
   int second_document_line = 0;

@@ -218,6 +218,18 @@ OptionList of_the_cluster() {
   };
 }
 
+// Generated settings for etcd often list every variable, and its sample file has a CA without a value.
+bool may_be_empty(std::string_view safeguard, config::Source source,
+                  const config::Settings& settings) {
+  if (safeguard.starts_with("backup-s3-"))
+    return !settings.string("backup-to").starts_with("s3://");
+  if (safeguard.ends_with("trusted-ca-file")) {
+    const char* const certificate = safeguard.starts_with("peer-") ? "peer-cert-file" : "cert-file";
+    return source == config::Source::kFile || settings.string(certificate).empty();
+  }
+  return safeguard != "backup-to" && safeguard != "audit-log";
+}
+
 }  // namespace
 
 OptionList member_options() {
@@ -360,6 +372,7 @@ config::Schema option_schema() {
   schema.file_mode = config::Schema::FileMode::kExclusive;
   // A key that etcd ignores, such as data_dir, must not take effect when a member replaces it.
   schema.etcd_file_rules = true;
+  schema.may_be_empty = may_be_empty;
   schema.safeguard_topics = {{"backup", "backup-to"},
                              {"audit", "audit-log"},
                              {"client-transport", "trusted-ca-file"},

@@ -561,8 +561,9 @@ config::Schema option_schema(CommandLine command_line) {
   schema.config_file_option = "config-file";
   schema.items = routes();
   schema.keys_of_others = {"services", "templates"};
-  schema.safeguards = {"config-file",     "endpoints",       "namespace", "cert-file", "key-file",
-                       "trusted-ca-file", "client-crl-file", "cacert",    "audit-log"};
+  schema.safeguards = {"config-file", "endpoints",       "namespace",       "cert-file",
+                       "key-file",    "trusted-ca-file", "client-crl-file", "cacert",
+                       "audit-log",   "discovery-srv"};
   OptionList destination = members();
   std::ranges::move(mirrors(), std::back_inserter(destination));
   for (Option& option : destination) option.in_items = true;

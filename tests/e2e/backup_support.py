@@ -82,10 +82,11 @@ class Case(support.Case):
 
     def found_without_backup(self, member):
         """Creates its cluster and stops it, for a target that a first start would refuse."""
-        member.argv.append("--backup-to=")
+        with_backup = member.argv
+        member.argv = [word for word in with_backup if not word.startswith("--backup-to=")]
         member.start()
         member.stop()
-        member.argv.pop()
+        member.argv = with_backup
 
     def tool(self, *words, code=0):
         """Returns stdout followed by stderr."""

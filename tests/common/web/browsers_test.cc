@@ -16,7 +16,7 @@ TEST(BrowserRules, OnlyOwnAndListedOriginsPass) {
     bool passes;
     const char* method;
     http::Headers headers;
-    std::vector<std::string> cors = {};
+    std::vector<std::string> cors;
   };
   const char* const other = "http://other.test";
   const char* const json = "application/json";
@@ -70,7 +70,7 @@ TEST(BrowserRules, LocalBrowsersMustUseAnOwnName) {
     bool passes;
     const char* host;
     http::Headers headers;
-    std::vector<std::string> whitelist = {};
+    std::vector<std::string> whitelist;
     const char* client = "127.0.0.1:5";
   };
   const http::Headers browser = {{"user-agent", "Mozilla/5.0"}};

@@ -103,9 +103,10 @@ TEST_F(S3CredentialsTest, NamesUnsupportedSettings) {
 TEST_F(S3CredentialsTest, KeysDoNotOverrideTheServerOrTheIdentityOfTheirProfile) {
   const std::string keys = "[default]\naws_access_key_id = file\naws_secret_access_key = s\n";
   for (const std::string name : {"role_arn", "sso_session", "endpoint_url", "services"}) {
+    const std::string setting = name + " = x";
     for (const bool in_config : {false, true}) {
-      write("credentials", keys + (in_config ? "" : name + " = x"));
-      write("config", in_config ? "[default]\n" + name + " = x" : "");
+      write("credentials", in_config ? keys : keys + setting);
+      write("config", in_config ? "[default]\n" + setting : "");
       EXPECT_THAT(get(), testing::HasSubstr("profile default: " + name));
       EXPECT_EQ(check_profile(config_).message(), get());
     }

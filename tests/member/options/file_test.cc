@@ -253,7 +253,29 @@ TEST(ConfigFiles, MayHaveWhatEtcdIgnoresIfNoSafeguardIsLost) {
                 .backup.target.location,
             "/b");
   options({}, {"ETCD_DATADIR=/d", "ETCD_BACKUP_DIR=/b", "ETCD_BACKUP_PORT=1", "ETCD_HOSTNAME=h",
-               "ETCD_ENDPOINT=e", "ETCD_BACKUP_TO="});
+               "ETCD_ENDPOINT=e",
+               "ETCD_TRUSTED_CA_FILE=", "ETCD_BACKUP_S3_ENDPOINT=", "ETCD_CLIENT_CERT=c"});
+}
+
+TEST(Safeguards, AreRefusedIfEmptyOrNearlyRight) {
+  const std::string s3 = "--backup-to=s3://b/p";
+  const ConfigFile file("backup-to: s3://b/p\nbackup-s3-endpoint:\n");
+  for (const auto& [words, variables, message] : std::vector<std::tuple<Words, Words, std::string>>{
+           {{"--backup-to="}, {}, "--backup-to is empty"},
+           {{}, {"ETCD_BACKUP_TO="}, "ETCD_BACKUP_TO is empty"},
+           {{s3, "--backup-s3-endpoint="}, {}, "--backup-s3-endpoint is empty"},
+           {{file.flag()}, {}, ":2: backup-s3-endpoint is empty"},
+           {{"--cert-file=c", "--trusted-ca-file="}, {}, "--trusted-ca-file is empty"},
+           {{"--peer-cert-file=c"},
+            {"ETCD_PEER_TRUSTED_CA_FILE="},
+            "ETCD_PEER_TRUSTED_CA_FILE is empty"},
+           {{}, {"ETCD_TRUSTED_CA=ca"}, "did you mean ETCD_TRUSTED_CA_FILE?"},
+           {{s3},
+            {"ETCD_BACKUP_S3_ENDPOINT_URL=http://a:1"},
+            "did you mean ETCD_BACKUP_S3_ENDPOINT?"},
+       }) {
+    EXPECT_THAT(first_line(ending(words, variables)), HasSubstr(message));
+  }
 }
 
 TEST(ConfigFiles, AreCheckedAsAWhole) {

@@ -122,6 +122,7 @@ TEST(Options, EachIsTakenByFlagAndVariable) {
     };
     // As in etcd, an empty list of suites or origins is one empty name; see the refusals.
     if (option.name == "cipher-suites" || option.name == "cors") continue;
+    if (option.name == "backup-to" || option.name == "audit-log") continue;  // safeguards
     options(with({"--" + option.name + "=" + text}));
     options(with({"-" + option.name + "=" + text}));
     if (option.type != config::Type::kBool && !option.value_optional) {

@@ -78,10 +78,13 @@ TEST(IgnoredSettings, InTheEnvironmentAreRefused) {
   }
 }
 
-TEST(IgnoredSettings, AnEmptyFlagIsRefusedIfItOverridesNothing) {
-  for (const std::string flag : {"--namespace", "--trusted-ca-file", "--config-file", "--cacert"}) {
+TEST(IgnoredSettings, AnEmptyFlagIsRefused) {
+  for (const std::string flag :
+       {"--namespace", "--trusted-ca-file", "--config-file", "--cacert", "--discovery-srv"}) {
     expect_refusal({flag + "="}, {}, flag + " is empty");
   }
+  const testing::ConfigFile file("namespace: /a/");
+  expect_refusal({file.flag(), "--namespace="}, {}, "--namespace is empty");
 }
 
 TEST(IgnoredSettings, AreNotThese) {
@@ -96,12 +99,10 @@ TEST(IgnoredSettings, AreNotThese) {
   }
 }
 
-TEST(IgnoredSettings, AnEmptyValueMayOverrideAnother) {
+TEST(IgnoredSettings, ARouteMayDoWithoutTheProgramsValue) {
   const testing::ConfigFile file(
       "endpoints: a:1\nnamespace: /a/\nroutes: [{name: a, hosts: a, namespace: ''}]");
   EXPECT_EQ(testing::options({file.flag()}).routes.at(0).key_namespace, "");
-  const testing::ConfigFile plain("namespace: /a/");
-  EXPECT_EQ(testing::options({plain.flag(), "--namespace="}).key_namespace, "");
 }
 
 }  // namespace

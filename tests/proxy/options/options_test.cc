@@ -224,7 +224,7 @@ TEST(Options, TakeAllFlagsOfEtcdAsVariablesAndFromAFile) {
     std::string upper = name;
     for (char& c : upper) c = c == '-' ? '_' : static_cast<char>(toupper(c));
     variables.push_back("GATEHOUSE_PROXY_" + upper + "=" + value);
-    yaml += name + ": '" + value + "'\n";
+    yaml.append(name).append(": '").append(value).append("'\n");
   }
   expect_all_flags(options({}, variables));
   const ConfigFile file(yaml);

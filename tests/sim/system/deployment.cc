@@ -358,7 +358,13 @@ void Deployment::start(MemberHost& member, bool join, const Flags& extra) {
   } else if (options_.grown) {
     flags.push_back("--initial-cluster=m1=" + url_of(1, kPeerPort));
   }
-  flags.insert(flags.end(), extra.begin(), extra.end());
+  for (const std::string& flag : extra) {
+    if (flag.ends_with('=')) {  // without a value, it removes the flag
+      std::erase_if(flags, [&](const std::string& each) { return each.starts_with(flag); });
+    } else {
+      flags.push_back(flag);
+    }
+  }
   member.start(flags);
   require(member.name() + " to start",
           [&] { return member.running() || member.joining() || !member.alive(); });
