@@ -50,7 +50,7 @@ class Files(support.Case):
         members, port = self.enterContext(EtcdCluster(1, self.scratch(), kind=OURS)), cluster.free_port()
         file = self.file(f"endpoints: {members.endpoint}\n")
         proxy = self.serving(support.PROXY, f"--config-file={file}", f"--listen-addr=127.0.0.1:{port}")
-        for rest, error in (("", f"{file} is empty"), ("# generated\n", "endpoints is not set")):
+        for rest, error in (("", f"{file} is empty"), ("{}\n", "endpoints is not set")):
             file.write_text(rest)
             self.assert_logs(proxy, error)
         self.assertNotIn("changed the endpoints", proxy.log())

@@ -281,7 +281,7 @@ TEST_F(File, IsReadFromDisk) {
   std::ofstream(path) << "int: x\n";
   EXPECT_EQ(read_config_file(schema_, path)->mistakes.front().text,
             path + ":1: int: invalid value \"x\": parse error");
-  std::ofstream(path) << std::string(kMaxConfigFileBytes, '#');
+  std::ofstream(path) << "{} " << std::string(kMaxConfigFileBytes - 3, '#');
   EXPECT_TRUE(read_config_file(schema_, path).ok());
   std::ofstream(path) << std::string(kMaxConfigFileBytes + 1, '#');
   EXPECT_THAT(read_config_file(schema_, path).status().message(), HasSubstr("larger than"));

@@ -168,6 +168,7 @@ TEST(ConfigFiles, KnowEachOptionThatHasAKey) {
     std::string text = option.default_text;
     if (text.empty() && option.type == config::Type::kBool) text = "false";
     if (text.empty() && option.type != config::Type::kString) text = "0";
+    if (option.name == "backup-to" || option.name == "audit-log") text = "/not-empty";
     const std::string key = option.key.empty() ? option.name : option.key;
     std::string yaml;
     size_t depth = 0, start = 0;
