@@ -40,6 +40,9 @@ struct Rpc {
   RpcKind kind = RpcKind::kUnary;
   // May be sent again when the answer got lost: it changes nothing, or twice is as good as once.
   bool repeatable = false;
+  // etcd's Go client sends this unary read again after Unavailable. It does so for fewer RPCs than
+  // are repeatable: not for a login, for example.
+  bool client_retries = false;
   // The leader carries it out, whichever member is asked: others pass it on to it. Not reads, for
   // which a member only has to hear from the leader, and not what concerns the member that is
   // asked.

@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "etcd/access/credentials.h"
 #include "etcd/errors.h"
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
-#include "etcd/rpcs.h"
 #include "etcd/usage/forwarded.h"
 #include "proxy/upstream/endpoint.h"
 
@@ -28,25 +26,9 @@ Status with_members_code(const Status& status) {
   return status;
 }
 
-bool is_for_leader(std::string_view path) {
-  const etcd::Rpc* const rpc = etcd::find_rpc(path);
-  return rpc != nullptr && rpc->for_leader;
-}
-
 // Callers that repeat or resume a read or a stream by themselves also pass Repeat::kNever.
-bool may_change_data(std::string_view path, CallKind kind) {
-  if (kind.repeat != Repeat::kNever) return false;
-  const etcd::Rpc* const rpc = etcd::find_rpc(path);
-  return rpc == nullptr || !rpc->repeatable;
-}
-
-// The unary reads that etcd's Go client retries after Unavailable. These are fewer than the
-// repeatable RPCs: it does not retry a login, for example.
-bool go_client_retries(std::string_view path) {
-  const etcd::Rpc* const rpc = etcd::find_rpc(path);
-  const auto reads = {"Range",  "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status",  "Hash",
-                      "HashKV", "UserGet",         "UserList",    "RoleGet",    "RoleList"};
-  return rpc != nullptr && std::ranges::count(reads, rpc->name()) != 0;
+bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
+  return kind.repeat == Repeat::kNever && (rpc == nullptr || !rpc->repeatable);
 }
 
 }  // namespace
@@ -56,7 +38,7 @@ Call::Held::Held(Call& call)
       entry(list.insert(list.end(), &call)),
       timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {
   if (!call.options_.wait_for_ready || !call.options_.deadline_ms) return;
-  if (call.kind_.stream || !go_client_retries(call.path_)) return;
+  if (call.rpc_ == nullptr || !call.rpc_->client_retries) return;
   if (!rpc::find(call.options_.metadata, "client-api-version"))
     return;  // only etcd's client sends it
   const uint64_t deadline_ms = *call.options_.deadline_ms;
@@ -69,8 +51,9 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
     : upstream_(upstream),
       path_(path),
       kind_(kind),
-      for_leader_(is_for_leader(path)),
-      changes_(kind.part_of_lock || may_change_data(path, kind)),
+      rpc_(etcd::find_rpc(path)),
+      for_leader_(rpc_ != nullptr && rpc_->for_leader),
+      changes_(kind.part_of_lock || may_change_data(rpc_, kind)),
       options_(std::move(options)),
       handler_(handler) {
   upstream_.retry_budget_.on_call();
@@ -173,18 +156,19 @@ bool Call::addresses_cluster() const {
 }
 
 void Call::move_away(const Status& why) {
-  const rpc::CallResult result{why, {}, rpc::Executed::kMaybe};
-  end_attempt(&result);
-  if (safe_to_repeat(result) && hold()) return;
+  const RetryDecision decision = decide_retry({why, {}, rpc::Executed::kMaybe}, retry_facts());
+  end_attempt(&decision.result);
+  if (decision.may_hold && hold()) return;
   // Outside the retry budget, which protects a failing cluster: another member is known to serve.
-  if (!may_repeat(result) || !repeat()) handler_.on_finish(result);
+  if (decision.retry == Retry::kNone || !repeat()) handler_.on_finish(decision.result);
 }
 
 bool Call::needs_connection() const {
   // The services resume lasting streams themselves.
   if (etcd::is_lasting_method(path_)) return changes_;
   if (changes_ || (responding_ && !addresses_cluster())) return true;
-  return options_.wait_for_ready && !may_repeat({unavailable(""), {}, rpc::Executed::kMaybe});
+  const rpc::CallResult lost{unavailable(""), {}, rpc::Executed::kMaybe};
+  return options_.wait_for_ready && decide_retry(lost, retry_facts()).retry == Retry::kNone;
 }
 
 void Call::send(std::string_view message) {
@@ -269,43 +253,58 @@ void Call::on_finish(const rpc::CallResult& result) {
     endpoint_->probe_soon();
   }
   end_attempt(&kept);
-  // The client did not choose the learner, so its refusal is final only if there is no voter.
-  if (etcd::errors::kNotForLearner.matches(kept.status) && other_endpoint_may_vote()) {
-    kept.status = unavailable(kept.status.message());
-    kept.executed = rpc::Executed::kNo;
-  }
-  if (safe_to_repeat(kept) && hold()) return;
-  if (token_may_be_too_new(kept) && repeat(/*usable_only=*/true)) return;
-  // That is no sign of overload, so it needs no budget, and the same endpoint may serve it.
-  if (kept.crossed_goaway && may_repeat(kept)) {
-    upstream_.metrics_.retries.add();
-    if (repeat()) return;
-    Endpoint* const again = upstream_.pick(kind_, for_leader_, {});
-    return again != nullptr ? start_attempt(*again) : handler_.on_finish(kept);
-  }
-  // A direct client would not have noticed an attempt that found no connection.
-  const bool free = kept.executed == rpc::Executed::kNo &&
-                    (endpoint_->leaving() || (options_.wait_for_ready && !endpoint_->reachable()));
-  if (may_repeat(kept) && (free || spend_retry()) && repeat()) return;
-  if (kept.executed == rpc::Executed::kNo && endpoint_->rank() == Rank::kBroken) {
-    kept.status = Status(kept.status.code(), endpoint_->with_advice(kept.status.message()));
-  }
-  // The services resume a stream only if it has reached a member, on any of its attempts.
-  if (kept.executed == rpc::Executed::kNo) kept.executed = executed_before_;
-  handler_.on_finish(kept);
+  if (kept.status.ok()) return handler_.on_finish(kept);
+  RetryDecision decision = decide_retry(std::move(kept), retry_facts());
+  if ((decision.may_hold && hold()) || retry(decision.retry)) return;
+  fail(std::move(decision.result));
 }
 
-bool Call::other_endpoint_may_vote() const {
-  return std::ranges::any_of(upstream_.endpoints_, [this](const auto& other) {
+RetryFacts Call::retry_facts() const {
+  const auto may_vote = [this](const auto& other) {
     return other.get() != endpoint_ && !other->spare() && other->rank() != Rank::kLearner;
-  });
+  };
+  return {
+      .replayable = repeatable_,
+      .headers_passed = headers_passed_,
+      .idempotent = kind_.repeat != Repeat::kNever,
+      .attempts_left = tried_.size() + 1 < Upstream::kMaxAttempts,
+      .other_may_vote = std::ranges::any_of(upstream_.endpoints_, may_vote),
+      .simple_etcd_token = endpoint_->history().id() == 0 &&
+                           !TokenRefresher::simple_token(options_.metadata).empty(),
+      .endpoint_was_absent =
+          endpoint_->leaving() || (options_.wait_for_ready && !endpoint_->reachable()),
+  };
 }
 
-// etcd can refuse a simple token that another member has just issued. A client of that one member
-// would not notice.
-bool Call::token_may_be_too_new(const rpc::CallResult& result) const {
-  return etcd::is_invalid_token(result.status.message()) && repeatable_ &&
-         endpoint_->history().id() == 0 && !TokenRefresher::simple_token(options_.metadata).empty();
+bool Call::retry(Retry way) {
+  switch (way) {
+    case Retry::kNone:
+      return false;
+    case Retry::kAtUsableMember:
+      return repeat(/*usable_only=*/true);
+    case Retry::kElsewhere:
+      return repeat();
+    case Retry::kWithinBudget:
+      return spend_retry() && repeat();
+    case Retry::kAnywhere:
+      break;
+  }
+  upstream_.metrics_.retries.add();
+  if (repeat()) return true;
+  Endpoint* const again = upstream_.pick(kind_, for_leader_, {});
+  if (again != nullptr) start_attempt(*again);
+  return again != nullptr;
+}
+
+void Call::fail(rpc::CallResult result) {
+  if (result.executed == rpc::Executed::kNo) {
+    if (endpoint_->rank() == Rank::kBroken) {
+      result.status = Status(result.status.code(), endpoint_->with_advice(result.status.message()));
+    }
+    // The services resume a stream only if it has reached a member, on any of its attempts.
+    result.executed = executed_before_;
+  }
+  handler_.on_finish(result);
 }
 
 bool Call::repeat(bool usable_only) {
@@ -314,16 +313,6 @@ bool Call::repeat(bool usable_only) {
   if (next == nullptr || (usable_only && !next->usable())) return false;
   start_attempt(*next);
   return true;
-}
-
-bool Call::safe_to_repeat(const rpc::CallResult& result) const {
-  if (result.status.code() != StatusCode::kUnavailable || !repeatable_ || headers_passed_)
-    return false;
-  return result.executed == rpc::Executed::kNo || kind_.repeat != Repeat::kNever;
-}
-
-bool Call::may_repeat(const rpc::CallResult& result) const {
-  return safe_to_repeat(result) && tried_.size() + 1 < Upstream::kMaxAttempts;
 }
 
 bool Call::spend_retry() {

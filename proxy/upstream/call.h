@@ -17,6 +17,8 @@
 
 #include "common/base/client_memory.h"
 #include "common/rpc/client.h"
+#include "etcd/rpcs.h"
+#include "proxy/upstream/retry.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::upstream {
@@ -91,11 +93,10 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   void dispatch();
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
-  // Whether an endpoint besides the last attempt's is not known to be a learner.
-  bool other_endpoint_may_vote() const;
-  bool safe_to_repeat(const rpc::CallResult& result) const;
-  bool may_repeat(const rpc::CallResult& result) const;
-  bool token_may_be_too_new(const rpc::CallResult& result) const;
+  RetryFacts retry_facts() const;
+  // Returns false if no further attempt has been started.
+  bool retry(Retry way);
+  void fail(rpc::CallResult result);
   bool spend_retry();
   // Starts an attempt at another member; false if there is none.
   bool repeat(bool usable_only = false);
@@ -106,6 +107,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   Upstream& upstream_;
   const std::string_view path_;
   const CallKind kind_;
+  const etcd::Rpc* const rpc_;  // null for a method that etcd does not have
   const bool for_leader_;
   const bool changes_;  // a write, Lock or Campaign
   const rpc::CallOptions options_;

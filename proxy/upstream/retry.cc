@@ -1,0 +1,43 @@
+#include "proxy/upstream/retry.h"
+
+#include <utility>
+
+#include "etcd/access/credentials.h"
+#include "etcd/errors.h"
+
+namespace gatehouse::upstream {
+namespace {
+
+bool is_safe_to_repeat(const rpc::CallResult& result, const RetryFacts& facts) {
+  if (result.status.code() != StatusCode::kUnavailable) return false;
+  if (!facts.replayable || facts.headers_passed) return false;
+  return result.executed == rpc::Executed::kNo || facts.idempotent;
+}
+
+Retry retry_for(const rpc::CallResult& result, const RetryFacts& facts) {
+  // etcd can refuse a simple token that another member has just issued. A client of that one member
+  // would not notice.
+  if (etcd::is_invalid_token(result.status.message())) {
+    return facts.replayable && facts.simple_etcd_token ? Retry::kAtUsableMember : Retry::kNone;
+  }
+  if (!is_safe_to_repeat(result, facts) || !facts.attempts_left) return Retry::kNone;
+  // Neither of these is a sign of overload, and a direct client would not have noticed them.
+  if (result.crossed_goaway) return Retry::kAnywhere;
+  if (result.executed == rpc::Executed::kNo && facts.endpoint_was_absent) return Retry::kElsewhere;
+  return Retry::kWithinBudget;
+}
+
+}  // namespace
+
+RetryDecision decide_retry(rpc::CallResult result, const RetryFacts& facts) {
+  // The client did not choose the learner, so its refusal is final only if there is no voter.
+  if (etcd::errors::kNotForLearner.matches(result.status) && facts.other_may_vote) {
+    result.status = unavailable(result.status.message());
+    result.executed = rpc::Executed::kNo;
+  }
+  const bool may_hold = is_safe_to_repeat(result, facts);
+  const Retry retry = retry_for(result, facts);
+  return {std::move(result), may_hold, retry};
+}
+
+}  // namespace gatehouse::upstream
