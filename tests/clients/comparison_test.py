@@ -17,7 +17,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 
 from tests.clients import comparison_cases, outages, support
 from tests.clients.comparison_cases import FIXED
-from tests.clients.remote_cluster import RemoteCluster
+from tests.clients.remote_cluster import RemoteCluster, jwt_flag
 from tests.clients.workloads import DEADLINE_S, WORKLOADS, Case, Problem, Run
 from tests.lib import cluster
 
@@ -76,9 +76,7 @@ def deploy(case: Case, options: argparse.Namespace, directory: pathlib.Path, sta
     if case.members != cluster.OURS:
         flags.append("--log-level=error")  # etcd logs every slow request, which makes it slower still
     if case.users == "jwt":
-        directory.mkdir()
-        (directory / "jwt.key").write_text("a made-up key that signs the test's tokens")
-        flags.append(f"--auth-token=jwt,priv-key={directory}/jwt.key,sign-method=HS256")
+        flags.append(jwt_flag(directory))
     remote = RemoteCluster(kind, directory, stack, flags)
     if case.users != "no":
         remote.enable_users()

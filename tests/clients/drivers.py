@@ -17,7 +17,7 @@ number of {"id", "event"}. Drivers set no deadlines, which would turn a hang int
     ANSWER = {"revision", "lists": [{"count", "kvs": [ENTRY...]}...]}
     ENTRY  = [key, modification revision, CRC-32 of the value]
 
-The Go driver also runs whole workloads (workloads.py) and slow links (link.py).
+The Go driver also runs whole workloads (workloads.py), slow links (link.py), and a heavy client or its bystanders (neighborhood.py).
 """
 
 import itertools

@@ -12,10 +12,15 @@ from tests.lib import cluster
 
 
 class Link:
-    """Needs a Go driver of its own. `entrances` maps each server's endpoint to the one that leads to it over the link."""
+    """Needs a Go driver of its own. `entrances` maps each server's endpoint to the one that leads to it over the link.
 
-    def __init__(self, driver: Driver, servers: Iterable[str]) -> None:
+    With `queue_ms`, a full link delays every connection by that long, as a router's queue does, and the rest of a backlog stays
+    in its sender's socket. That costs too much CPU for a link without a limited rate.
+    """
+
+    def __init__(self, driver: Driver, servers: Iterable[str], queue_ms: int = 0) -> None:
         self._driver = driver
+        driver.call("", "link-queue", delayMs=queue_ms).result()
         self.entrances = {server: f"127.0.0.1:{cluster.free_port()}" for server in servers}
         for server in self.entrances:
             self.open(server)

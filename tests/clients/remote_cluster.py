@@ -24,20 +24,30 @@ class Route:
     proxy: cluster.Proxy | None = None
 
 
+def jwt_flag(directory: pathlib.Path) -> str:
+    """Writes a key, and returns the flag with which members sign their tokens with it."""
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "jwt.key").write_text("a made-up key that signs the test's tokens")
+    return f"--auth-token=jwt,priv-key={directory}/jwt.key,sign-method=HS256"
+
+
 def leads(member: cluster.Member) -> bool:
     page = cluster.http_get(member.health_port, "/metrics")
     return bool(page and re.search(rb"(?m)^etcd_server_is_leader 1", page[1]))
 
 
 class RemoteCluster:
-    def __init__(self, kind: str, directory: pathlib.Path, stack: contextlib.ExitStack, flags: Sequence[str] = ()) -> None:
+    def __init__(self, kind: str, directory: pathlib.Path, stack: contextlib.ExitStack, flags: Sequence[str] = (),
+                 peer_queue_ms: int = 0, linked_peers: bool = True) -> None:
+        """Without `linked_peers`, the members bypass their link, which saves its CPU time."""
         self._directory, self._stack = directory, stack
         self.routes: list[Route] = []
         self._has_users = False
         # clientv3 logs in for every stream, so the default cost of a password would dominate the run.
         self.members = cluster.EtcdCluster(3, directory, ["--bcrypt-cost=4", *flags], kind=kind).create()
-        self.peer_link = Link(self.driver("peer-link"), [member.peer_url.removeprefix("http://") for member in self.members])
-        for member in self.members:
+        peers = [member.peer_url.removeprefix("http://") for member in self.members]
+        self.peer_link = Link(self.driver("peer-link"), peers, peer_queue_ms)
+        for member in self.members if linked_peers else ():
             for flag in ("--initial-advertise-peer-urls", "--initial-cluster"):
                 at = member.argv.index(flag) + 1
                 member.argv[at] = re.sub(r"(?<=//)[^,]+", lambda peer: self.peer_link.entrances[peer[0]], member.argv[at])
@@ -56,15 +66,16 @@ class RemoteCluster:
         for member in self.members.running():
             cluster.wait_for(member.healthy, f"{member.name} to be healthy")
 
-    def enable_users(self) -> None:
-        """Adds root, and app with access to the keys below /. Proxies get no user, as by default."""
+    def enable_users(self, *others: str) -> None:
+        """Adds root, and app and the others with access to the keys below /. Proxies get no user, as by default."""
         leader = self.leader()
-        for name in ("root", "app"):
+        for name in ("root", "app", *others):
             post(leader, "/v3/auth/role/add", {"name": name})
             post(leader, "/v3/auth/user/add", {"name": name, "password": PASSWORD})
             post(leader, "/v3/auth/user/grant", {"user": name, "role": name})
         permission = {"permType": "READWRITE", "key": b64("/"), "range_end": b64("0")}
-        post(leader, "/v3/auth/role/grant", {"name": "app", "perm": permission})
+        for name in ("app", *others):
+            post(leader, "/v3/auth/role/grant", {"name": name, "perm": permission})
         post(leader, "/v3/auth/enable", {})
         self._has_users = True
         self.wait_until_healthy()

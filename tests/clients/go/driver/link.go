@@ -4,17 +4,40 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
 const (
 	chunkBytes     = 16 << 10
 	chunksInFlight = 1024 // per connection and direction
+
+	// Of a link with a queue.
+	segmentBytes       = 1448
+	receiveBufferBytes = 16 << 10
 )
+
+// queue is the time for which bytes can wait in the link, in order of arrival. It is set before any relay is opened.
+var queue time.Duration
+
+// limitBuffers leaves what does not fit into the queue with its sender, whose own buffer grows with the segment size.
+// With the defaults of loopback, megabytes would wait between the two.
+func limitBuffers(_, _ string, socket syscall.RawConn) (err error) {
+	if queue == 0 {
+		return nil
+	}
+	controlErr := socket.Control(func(fd uintptr) {
+		err = errors.Join(syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, segmentBytes),
+			syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, receiveBufferBytes))
+	})
+	return errors.Join(controlErr, err)
+}
 
 // A direction is one half of the link. All connections share its rate.
 type direction struct {
@@ -32,7 +55,7 @@ func (d *direction) shape(roundTripMs, bitsPerSecond int64) {
 	}
 }
 
-// transmit blocks while the bytes occupy the link, and returns the time at which they arrive.
+// transmit blocks until the bytes have left or fit into the queue, and returns the time at which they arrive.
 func (d *direction) transmit(size int) time.Time {
 	d.Lock()
 	if now := time.Now(); d.busyUntil.Before(now) {
@@ -41,7 +64,7 @@ func (d *direction) transmit(size int) time.Time {
 	d.busyUntil = d.busyUntil.Add(time.Duration(size) * d.perByte)
 	sent, delay := d.busyUntil, d.delay
 	d.Unlock()
-	time.Sleep(time.Until(sent))
+	time.Sleep(time.Until(sent) - queue)
 	return sent.Add(delay)
 }
 
@@ -66,6 +89,9 @@ func (d *direction) carry(from, to *net.TCPConn, meter io.Writer, loss *sync.RWM
 	go func() {
 		defer close(chunks)
 		buffer := make([]byte, chunkBytes)
+		if queue > 0 {
+			buffer = buffer[:2*segmentBytes]
+		}
 		for {
 			size, err := from.Read(buffer)
 			meter.Write(buffer[:size])
@@ -125,7 +151,7 @@ func relayAt(address string) *relay {
 }
 
 func (r *relay) open(address, target string) error {
-	listener, err := net.Listen("tcp", address)
+	listener, err := (&net.ListenConfig{Control: limitBuffers}).Listen(context.Background(), "tcp", address)
 	if err != nil {
 		return err
 	}
@@ -161,7 +187,7 @@ func (r *relay) serve(client *net.TCPConn, target string) {
 	awaitDelivery(&r.loss)
 	time.Sleep(time.Until(outbound.transmit(0)))
 	time.Sleep(time.Until(inbound.transmit(0)))
-	server, err := net.Dial("tcp", target)
+	server, err := (&net.Dialer{Control: limitBuffers}).Dial("tcp", target)
 	if err != nil {
 		return
 	}
@@ -192,6 +218,8 @@ func controlLink(r request) (any, error) {
 	case "link-shape":
 		outbound.shape(r.DelayMs, r.Rate)
 		inbound.shape(r.DelayMs, r.Rate)
+	case "link-queue":
+		queue = time.Duration(r.DelayMs) * time.Millisecond
 	case "link-open":
 		return true, relayAt(r.Endpoint).open(r.Endpoint, r.Target)
 	case "link-reset", "link-refuse":

@@ -26,6 +26,8 @@ type request struct {
 	Target        string // of a link
 	DelayMs, Rate int64
 	Settings      settings // of a workload
+	Flood         flood
+	Bystanders    bystanderSettings
 }
 
 type object = map[string]any
@@ -170,7 +172,8 @@ func execute(c *clientv3.Client, r request) (any, error) {
 }
 
 func main() {
-	controls := map[string]func(request) (any, error){"link": controlLink, "workload": controlWorkload}
+	controls := map[string]func(request) (any, error){"link": controlLink, "workload": controlWorkload,
+		"neighbor": controlNeighbor, "bystanders": controlBystanders}
 	clients := map[string]*clientv3.Client{}
 	input := json.NewDecoder(os.Stdin)
 	for input.More() {

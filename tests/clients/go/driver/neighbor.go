@@ -1,0 +1,175 @@
+// The heavy client. ../../neighborhood.py describes its settings.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A client that is refused at once would otherwise spin.
+const pauseAfterError = 50 * time.Millisecond
+
+type flood struct {
+	Kind                      string
+	Endpoints                 []string
+	Rest                      bool
+	InFlight, Rate            int
+	DeadlineMs, Retries       int
+	Keys, ValueBytes, Results int
+	User, Password            string
+	Revision                  int64 // at which lists read
+}
+
+var errWrongAnswer = errors.New("wrong answer")
+
+type neighbor struct {
+	flood
+	transport
+	value   []byte
+	numbers atomic.Int64 // of attempts, which makes each request unique
+	cancel  context.CancelFunc
+	began   time.Time
+
+	sync.Mutex
+	latencies []time.Duration // of successful calls, with their retries
+	errors    map[string]int
+	wrong     []string
+}
+
+var theNeighbor *neighbor
+
+func (n *neighbor) attempt(ctx context.Context) error {
+	if n.DeadlineMs > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(n.DeadlineMs)*time.Millisecond)
+		defer cancel()
+	}
+	return n.send(ctx, n.numbers.Add(1))
+}
+
+func (n *neighbor) record(latency time.Duration, err error) {
+	n.Lock()
+	defer n.Unlock()
+	switch {
+	case err == nil:
+		n.latencies = append(n.latencies, latency)
+	case errors.Is(err, errWrongAnswer):
+		n.wrong = append(n.wrong, err.Error())
+	default:
+		n.errors[brief(err)]++
+	}
+}
+
+func (n *neighbor) call(ctx context.Context) {
+	began := time.Now()
+	for range n.Retries + 1 {
+		err := n.attempt(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if n.record(time.Since(began), err); err == nil {
+			return
+		}
+		time.Sleep(pauseAfterError)
+	}
+}
+
+// offer starts calls at a fixed rate, whatever the responses.
+func (n *neighbor) offer(ctx context.Context) {
+	for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Second / time.Duration(n.Rate)) {
+		time.Sleep(time.Until(due))
+		go n.call(ctx)
+	}
+}
+
+func (n *neighbor) start() {
+	var ctx context.Context
+	ctx, n.cancel = context.WithCancel(context.Background())
+	n.began = time.Now()
+	if n.Rate > 0 {
+		go n.offer(ctx)
+	}
+	for range n.InFlight {
+		go func() {
+			for ctx.Err() == nil {
+				if n.Kind == "watch" {
+					n.ignoreEvents(ctx)
+				} else {
+					n.call(ctx)
+				}
+			}
+		}()
+	}
+}
+
+// stop abandons the calls in flight. The connections of gRPC stay open.
+func (n *neighbor) stop() object {
+	n.cancel()
+	n.Lock()
+	defer n.Unlock()
+	result := object{"seconds": time.Since(n.began).Seconds(), "successes": len(n.latencies), "errors": n.errors,
+		"median_s": quantile(n.latencies, 0.5), "wrong": append([]string{}, n.wrong...)}
+	n.errors = map[string]int{}
+	return result
+}
+
+// awaitRecovery returns the seconds until a small write and a read have succeeded within a second, or nil.
+func (n *neighbor) awaitRecovery(limit time.Duration) any {
+	began, recovered := time.Now(), make(chan bool, 1)
+	for ticks := time.Tick(100 * time.Millisecond); time.Since(began) < limit; {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			if n.writeAndRead(ctx) == nil {
+				select {
+				case recovered <- true:
+				default:
+				}
+			}
+		}()
+		select {
+		case <-recovered:
+			return time.Since(began).Seconds()
+		case <-ticks:
+		}
+	}
+	return nil
+}
+
+func quantile(latencies []time.Duration, share float64) float64 {
+	if len(latencies) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(latencies))[int(share*float64(len(latencies)))].Seconds()
+}
+
+func brief(err error) string { return fmt.Sprintf("%.120s", err) }
+
+func controlNeighbor(r request) (_ any, err error) {
+	n := theNeighbor
+	switch r.Op {
+	case "neighbor-fill":
+		return fill(r.Flood)
+	case "neighbor-connect":
+		n = &neighbor{flood: r.Flood, value: make([]byte, r.Flood.ValueBytes), errors: map[string]int{}}
+		n.transport, err = connect(r.Flood)
+		theNeighbor = n
+		return true, err
+	case "neighbor-start":
+		n.start()
+		return true, nil
+	case "neighbor-stop":
+		return n.stop(), nil
+	case "neighbor-recover":
+		return n.awaitRecovery(time.Duration(r.Limit) * time.Second), nil
+	case "neighbor-call":
+		return true, n.send(context.Background(), n.numbers.Add(1))
+	}
+	return nil, r.unknown()
+}

@@ -1,0 +1,123 @@
+// What the heavy client asks for, and the answers that it expects.
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	listedPrefix  = "/neighbor/listed/"
+	writtenPrefix = "/neighbor/written/"
+	writtenKeys   = 1000
+)
+
+func listedKey(index int) []byte { return fmt.Appendf(nil, "%s%06d", listedPrefix, index) }
+
+// fill writes the keys of the lists, and returns a revision at which all exist. It then rewrites one, so that a mirror
+// cannot answer for that revision.
+func fill(f flood) (revision int64, _ error) {
+	const txnOps, txnBytes = 128, 1 << 20
+	members, err := connect(f)
+	if err != nil {
+		return 0, err
+	}
+	for index := 0; index < f.Keys; {
+		txn := &pb.TxnRequest{}
+		for ; index < f.Keys && len(txn.Success) < min(txnOps, txnBytes/f.ValueBytes); index++ {
+			// The order of the values differs from that of the keys, so that sorting takes work.
+			value := fmt.Appendf(nil, "%-*d", f.ValueBytes, uint32(index)*2654435761)
+			put := &pb.PutRequest{Key: listedKey(index), Value: value}
+			txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
+		}
+		response := &pb.TxnResponse{}
+		if err := members.invoke(context.Background(), 0, txnMethod, txn, response); err != nil {
+			return 0, err
+		}
+		revision = response.Header.Revision
+	}
+	rewrite := &pb.PutRequest{Key: listedKey(0), Value: make([]byte, f.ValueBytes)}
+	return revision, members.invoke(context.Background(), 0, putMethod, rewrite, &pb.PutResponse{})
+}
+
+func (n *neighbor) list(ctx context.Context, number int64) error {
+	// No two requests are the same, so none can share another's response.
+	list := &pb.RangeRequest{Key: []byte(listedPrefix), RangeEnd: fmt.Appendf(nil, "%s~%d", listedPrefix, number),
+		Revision: n.Revision, Limit: int64(n.Results)}
+	switch n.Kind {
+	case "sorted-list":
+		list.SortTarget, list.SortOrder = pb.RangeRequest_VALUE, pb.RangeRequest_DESCEND
+	case "current-list":
+		list.RangeEnd, list.Revision = []byte(clientv3.GetPrefixRangeEnd(listedPrefix)), 0
+		list.Limit += number
+	}
+	called, request := rangeMethod, message(list)
+	if n.Kind == "txn-list" {
+		called, request = txnMethod, &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: list}}}}
+	}
+	keys, err := n.countKeys(ctx, number, called, request)
+	if err == nil && keys != n.Results {
+		return fmt.Errorf("%w: a list has %d keys instead of %d", errWrongAnswer, keys, n.Results)
+	}
+	return err
+}
+
+// failToLogIn costs a member as much as the login of yet another user.
+func (n *neighbor) failToLogIn(ctx context.Context, number int64) error {
+	login := &pb.AuthenticateRequest{Name: n.User, Password: fmt.Sprint("mistyped-", number)}
+	err := n.invoke(ctx, number, loginMethod, login, &pb.AuthenticateResponse{})
+	if err == nil {
+		return fmt.Errorf("%w: a wrong password was accepted", errWrongAnswer)
+	}
+	if strings.Contains(err.Error(), "authentication failed") {
+		return nil
+	}
+	return err
+}
+
+func (n *neighbor) send(ctx context.Context, number int64) error {
+	switch n.Kind {
+	case "put", "watch":
+		put := &pb.PutRequest{Key: fmt.Append(nil, writtenPrefix, number%writtenKeys), Value: n.value}
+		return n.invoke(ctx, number, putMethod, put, &pb.PutResponse{})
+	case "login":
+		response := &pb.AuthenticateResponse{}
+		err := n.invoke(ctx, number, loginMethod, &pb.AuthenticateRequest{Name: n.User, Password: n.Password}, response)
+		if err == nil && response.Token == "" {
+			return fmt.Errorf("%w: a login returned no token", errWrongAnswer)
+		}
+		return err
+	case "failed-login":
+		return n.failToLogIn(ctx, number)
+	}
+	return n.list(ctx, number)
+}
+
+// ignoreEvents watches the written keys until the deadline, if there is one, and reads nothing.
+func (n *neighbor) ignoreEvents(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if n.DeadlineMs > 0 {
+		time.AfterFunc(time.Duration(n.DeadlineMs)*time.Millisecond, cancel)
+	}
+	create := &pb.WatchCreateRequest{Key: []byte(writtenPrefix), RangeEnd: []byte(writtenPrefix + "~")}
+	err := n.watch(ctx, n.numbers.Add(1), &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	if err != nil && ctx.Err() == nil {
+		n.record(0, err)
+	}
+	<-ctx.Done()
+}
+
+func (n *neighbor) writeAndRead(ctx context.Context) error {
+	key, number := []byte("/neighbor/probe"), n.numbers.Add(1)
+	if err := n.invoke(ctx, number, putMethod, &pb.PutRequest{Key: key}, &pb.PutResponse{}); err != nil {
+		return err
+	}
+	return n.invoke(ctx, number, rangeMethod, &pb.RangeRequest{Key: key}, &pb.RangeResponse{})
+}
