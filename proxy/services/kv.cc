@@ -504,7 +504,7 @@ class Range : public rpc::ServerHandler,
   std::optional<ConcurrentReads::Ticket> ticket_;  // of a linearizable read, until it is answered
   Permission permission_;
   PermittedAt permitted_;
-  int64_t asked_at_ = 0;     // the mirror's revision when a member was asked for the permission
+  int64_t asked_at_ = 0;  // the mirror's revision when a member was asked for the permission
   uint64_t asked_ms_ = 0;
   uint64_t permitted_age_ms_ = 0;     // of an answer as of the permission's revision
   uint64_t max_age_ms_ = UINT64_MAX;  // the client's bound
