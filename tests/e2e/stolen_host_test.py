@@ -46,9 +46,12 @@ class ProceduresCase(SetupCase):
     def admits(self, port: int, pair: str, host: str = FIRST) -> bool:
         return "200" == self.sh(f"curl -sk -m 20 -o /dev/null -w '%{{http_code}}' --cert {pair}.crt --key {pair}.key https://{host}:{port}/version", None)
 
+    def remove_extra_member(self) -> None:
+        self.eventually(f"cluster/ctl member remove $(cluster/ctl member list | grep {EXTRA}: | cut -d , -f 1)", "removed from")
+
     def retire(self, remaining: list[str]) -> str:
         said = self.sh(f"gatehouse-setup --bundles cluster --retire {EXTRA}") + self.apply(remaining)
-        self.eventually(f"cluster/ctl member remove $(cluster/ctl member list | grep {EXTRA}: | cut -d , -f 1)", "removed from")
+        self.remove_extra_member()
         return said
 
     def stolen_keys_admitted(self, hosts: list[str]) -> set[bool]:
@@ -216,12 +219,15 @@ class Procedures(ProceduresCase):
         unchanged = self.files("cluster")
         self.assertIn("cannot revoke", self.sh(f"gatehouse-setup --bundles cluster --retire {EXTRA}", 1))
         self.assertEqual(self.files("cluster"), unchanged)
-        self.sh("mv offline/* cluster/pki")
-        self.retire([FIRST])
+        self.remove_extra_member()  # first, because one of two voters has no quorum
+        self.sh(f"mv offline/* cluster/pki; gatehouse-setup --bundles cluster --retire {EXTRA}")
+        self.apply([FIRST])
         self.restart([FIRST])
         self.assertEqual(self.stolen_keys_admitted([FIRST]), {False})
         self.assertIn("ca.crl is missing", self.sh("cp -r cluster copy; rm copy/pki/ca.crl; gatehouse-setup --bundles copy", 1))
-        self.assertIn("undo a revocation", self.sh(f"gatehouse-setup --bundles before; gatehouse-setup --install before/{FIRST}.tar", 1))
+        install_copy = f"gatehouse-setup --bundles before; gatehouse-setup --install before/{FIRST}.tar"
+        self.assertIn("older than the installed one", self.sh(install_copy, 1))
+        self.assertIn("undo a revocation", self.sh(f"gatehousectl cert renew --dir before/pki; {install_copy}", 1))
 
         self.sh(f"cp -r before stale; gatehouse-setup --rotate stale --step trust {new_ca}")
         self.assertIn("undo a revocation", self.sh(f"gatehouse-setup --install stale/{FIRST}.tar", 1))
