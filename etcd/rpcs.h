@@ -34,6 +34,17 @@ enum class Permission : uint8_t {
   kPublic,  // anyone
 };
 
+// The work that an RPC asks of the members, by which a proxy queues it.
+enum class Work : uint8_t {
+  kExempt,  // never queued: renewals, streams, calls that wait for other clients, administration
+  kKeyRead,
+  kKeyWrite,
+  kTransaction,
+  kOtherRead,
+  kOtherWrite,
+  kLogin,
+};
+
 struct Rpc {
   std::string_view path;  // "/etcdserverpb.KV/Range"
   Required<Permission> permission;
@@ -49,6 +60,7 @@ struct Rpc {
   bool for_leader = false;
   // For other clients, however long that takes.
   bool waits = false;
+  Work work = Work::kExempt;
   KeysIn keys = KeysIn::kNone;
   // Of the JSON gateway, below the version; the second is an older one.
   std::string_view rest_path;

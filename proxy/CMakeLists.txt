@@ -1,3 +1,4 @@
+add_subdirectory(queue)
 add_subdirectory(upstream)
 add_subdirectory(mirror)
 add_subdirectory(key_space)

@@ -31,6 +31,19 @@ bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
   return kind.repeat == Repeat::kNever && (rpc == nullptr || !rpc->repeatable);
 }
 
+// `result` is null if the client has canceled the call. `complete`: the response has arrived.
+queue::Ending ending_of(const rpc::CallResult* result, bool complete) {
+  if (complete) return queue::Ending::kAnswered;
+  if (result == nullptr) return queue::Ending::kAbandoned;
+  if (result->executed == rpc::Executed::kNo) return queue::Ending::kOther;
+  // A member that reports a timeout has not dropped the work either.
+  if (result->status.code() == StatusCode::kDeadlineExceeded ||
+      etcd::errors::kTimedOut.matches(result->status)) {
+    return queue::Ending::kAbandoned;
+  }
+  return result->executed == rpc::Executed::kYes ? queue::Ending::kAnswered : queue::Ending::kOther;
+}
+
 }  // namespace
 
 Call::Held::Held(Call& call)
@@ -46,6 +59,17 @@ Call::Held::Held(Call& call)
   give_up_ms = deadline_ms - std::min(left_ms / 4, kRetryMarginMs);
 }
 
+Call::Queued::Queued(Call& call, size_t bytes)
+    : deadline(call.upstream_.executor(),
+               [&call] {
+                 call.refuse(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
+               }),
+      memory(bytes) {
+  const uint64_t now_ms = call.upstream_.executor().now_ms();
+  if (call.options_.deadline_ms)
+    deadline.arm(std::max(*call.options_.deadline_ms, now_ms) - now_ms);
+}
+
 Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
            rpc::ClientHandler& handler)
     : upstream_(upstream),
@@ -57,11 +81,21 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
       options_(std::move(options)),
       handler_(handler) {
   upstream_.retry_budget_.on_call();
+  urgent_ = for_leader_;
+  const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
+  if (!exempt && rpc::find(options_.metadata, usage::kForwardedFor)) turn_ = Turn::kAwaitsRequest;
   if (!hold()) dispatch();
 }
 
 Call::~Call() {
   if (attempt_) end_attempt(nullptr);
+  leave_queue(queue::Ending::kOther);
+}
+
+size_t Call::held_bytes() const {
+  size_t bytes = kHeldBytes + sent_bytes_ + sent_.size() * sizeof(std::string);
+  for (const auto& [name, value] : options_.metadata) bytes += name.size() + value.size();
+  return bytes;
 }
 
 bool Call::hold() {
@@ -70,10 +104,8 @@ bool Call::hold() {
   const uint64_t now_ms = upstream_.executor().now_ms();
   const uint64_t deadline_ms = options_.deadline_ms.value_or(UINT64_MAX);
   if (deadline_ms <= now_ms) return false;
-  size_t bytes = kHeldBytes + sent_bytes_ + sent_.size() * sizeof(std::string);
-  for (const auto& [name, value] : options_.metadata) bytes += name.size() + value.size();
   if (held_) held_->memory.reset();
-  client_memory::OptionalHold memory = client_memory::try_hold(bytes);
+  client_memory::OptionalHold memory = client_memory::try_hold(held_bytes());
   const bool full = memory == nullptr;
   if (full && upstream_.awaits_first_choice()) return false;  // a member may be about to answer
   if (!held_) held_ = std::make_unique<Held>(*this);
@@ -99,17 +131,55 @@ void Call::on_hold_timer() {
   tried_.clear();
   progress_us_ = upstream_.executor().now_us();
   dispatch();
-  if (sent_bytes_ > kMaxReplayBytes) answered();
   if (attempt_ && !half_closed_ && can_send()) handler_.on_can_send();  // may destroy this
 }
 
 void Call::dispatch() {
   held_.reset();
+  if (turn_ == Turn::kAwaitsRequest || (turn_ == Turn::kNeeded && !enter_queue())) return;
   const Result<Endpoint*> first = upstream_.pick_first(kind_, for_leader_);
-  if (first.ok()) return start_attempt(**first);
+  if (!first.ok()) return refuse(first.status());
+  start_attempt(**first);
+  if (sent_bytes_ > kMaxReplayBytes) answered();
+}
+
+void Call::refuse(Status why) {
+  leave_queue(queue::Ending::kOther);
+  turn_ = Turn::kTaken;
   held_ = std::make_unique<Held>(*this);
-  held_->refusal = first.status();
+  held_->refusal = std::move(why);
   wake();
+  queued_.reset();
+}
+
+bool Call::enter_queue() {
+  const queue::Demand demand =
+      queue::demand_of(*rpc_, sent_.empty() ? std::string_view() : sent_.front(),
+                       upstream_.options_.namespace_bytes);
+  const std::string_view client = *rpc::find(options_.metadata, usage::kForwardedFor);
+  if (upstream_.queue_.enter(*this, demand, client, options_.deadline_ms)) {
+    turn_ = Turn::kTaken;
+    urgent_ = !bulk();
+    return true;
+  }
+  // Half of the memory is left for the clients that do not wait.
+  const size_t bytes = held_bytes();
+  if (client_memory::has_room(bytes + client_memory::max_bytes() / 2)) {
+    queued_ = std::make_unique<Queued>(*this, bytes);
+  } else {
+    refuse(client_memory::refusal());
+  }
+  return false;
+}
+
+void Call::on_turn() {
+  queued_.reset();
+  // If an outage has begun meanwhile, the call takes another turn after it.
+  if (hold()) return leave_queue(queue::Ending::kOther);
+  turn_ = Turn::kTaken;
+  urgent_ = false;
+  waited_ = true;
+  dispatch();
 }
 
 void Call::start_attempt(Endpoint& endpoint) {
@@ -122,7 +192,7 @@ void Call::start_attempt(Endpoint& endpoint) {
   const HistoryChoice& choice = upstream_.list_.choice();
   const uint64_t expected = reported.current() ? choice.id() : choice.expected_id();
   rpc::CallTarget& target =
-      endpoint.connection().target({.lasting = kind_.stream, .urgent = for_leader_});
+      endpoint.connection().target({.lasting = kind_.stream, .urgent = urgent_});
   if (expected == 0 || (reported.current() && reported.id() == expected)) {
     attempt_ = target.start(path_, options_, *this);
   } else {
@@ -136,6 +206,7 @@ void Call::start_attempt(Endpoint& endpoint) {
 
 void Call::end_attempt(const rpc::CallResult* result) {
   attempt_.reset();
+  leave_queue(ending_of(result, /*complete=*/responding_ && !kind_.stream));
   if (result != nullptr && result->executed != rpc::Executed::kNo &&
       kind_.repeat != Repeat::kNever) {
     executed_before_ = rpc::Executed::kMaybe;
@@ -178,7 +249,7 @@ void Call::send(std::string_view message) {
   }
   if (repeatable_) {
     sent_bytes_ += message.size();
-    if (sent_bytes_ <= kMaxReplayBytes || held_) {
+    if (sent_bytes_ <= kMaxReplayBytes || !attempt_) {
       sent_.emplace_back(message);
     } else {
       answered();
@@ -188,14 +259,32 @@ void Call::send(std::string_view message) {
   if (responding_ && upstream_.is_changing_history() && is_established()) return;
   if (attempt_) return attempt_->send(message);
   if (held_ && held_->refusal.ok() && !hold()) wake();
+  on_request_known();
 }
 
 void Call::half_close() {
   half_closed_ = true;
-  if (attempt_) attempt_->half_close();
+  attempt_ ? attempt_->half_close() : on_request_known();
+}
+
+void Call::on_request_known() {
+  if (turn_ != Turn::kAwaitsRequest) return;
+  turn_ = Turn::kNeeded;
+  if (!held_) dispatch();
+}
+
+void Call::on_response_bytes(size_t bytes, bool more) {
+  response_bytes_ += bytes;
+  if (!more || !entered()) return;
+  upstream_.queue_.on_progress(*this);
+  pause_began_us_ = upstream_.executor().now_us();
 }
 
 void Call::want_message() {
+  if (pause_began_us_ != 0) {
+    paused_us_ += upstream_.executor().now_us() - std::exchange(pause_began_us_, 0);
+    if (paused_us_ > kMaxPauseUs) leave_queue(queue::Ending::kOther);
+  }
   if (std::exchange(paused_, false)) progress_us_ = upstream_.executor().now_us();
   if (attempt_) attempt_->want_message();
 }
@@ -220,6 +309,7 @@ void Call::on_message(std::string_view message) {
       (changes_ || rpc::find(options_.metadata, usage::kForwardedFor))) {
     upstream_.change_list([](EndpointList& list) { list.on_served(); });
   }
+  on_response_bytes(message.size(), /*more=*/kind_.stream);
   endpoint_->on_response();
   responding_ = true;
   if (unanswered_ > 0 && --unanswered_ > 0) progress_us_ = upstream_.executor().now_us();
@@ -228,6 +318,7 @@ void Call::on_message(std::string_view message) {
 
 // A read stays movable until the last part, so it is ended if its member hangs halfway.
 void Call::on_part(std::string_view bytes, size_t remaining) {
+  on_response_bytes(bytes.size(), /*more=*/true);
   if (kind_.stream) return handler_.on_part(bytes, remaining);
   progress_us_ = upstream_.executor().now_us();
   if (!first_part_us_) first_part_us_ = progress_us_;

@@ -1,7 +1,8 @@
 // Call: one call of a client on its way to the members, over one attempt or several.
 //
 // While it has no attempt, it is held: until the members have reported their histories, or during an
-// outage (outage.h). A write is held only if no member can have received it.
+// outage (outage.h). A write is held only if no member can have received it. Before its first
+// attempt, a client's call may also have to wait for its turn (call_queue.h).
 //
 // A write that has been sent stays where it is. An early error would not stop it, and it could then
 // take effect after its client's next write.
@@ -25,7 +26,7 @@ namespace gatehouse::upstream {
 
 class Endpoint;
 
-class Call final : public rpc::ClientCall, private rpc::ClientHandler {
+class Call final : public rpc::ClientCall, private rpc::ClientHandler, private CallQueue::Entry {
  public:
   // What the client sent is kept, so that it can be sent again, up to this size: the default of
   // --max-send-bytes. Beyond it a call has one attempt.
@@ -38,6 +39,9 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // A held read that etcd's Go client retries fails with a quarter of its time left, or this much,
   // so that the client can use another proxy if it has one.
   static constexpr uint64_t kRetryMarginMs = 1000;
+
+  // A call gives up its place in the queue once its client has delayed the response by this much.
+  static constexpr uint64_t kMaxPauseUs = 250'000;
 
   // As Upstream::start().
   Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
@@ -80,6 +84,14 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
     Status refusal;  // if not OK, the call is held only to fail in a later turn
   };
 
+  struct Queued {
+    Queued(Call& call, size_t bytes);
+
+    env::Timer deadline;
+    client_memory::Hold memory;
+  };
+
+  void on_turn() override;
   void on_initial_metadata(const rpc::Metadata& metadata) override;
   void on_message(std::string_view message) override;
   bool accepts_parts() const override { return handler_.accepts_parts(); }
@@ -90,7 +102,15 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   // Returns false if the call should not wait, or there is no room for it.
   bool hold();
   void on_hold_timer();
+  size_t held_bytes() const;
+  // Fails the call in the next turn.
+  void refuse(Status why);
   void dispatch();
+  // Returns false if the call may not be sent yet.
+  bool enter_queue();
+  void on_request_known();
+  void leave_queue(queue::Ending ending) { upstream_.queue_.end(*this, ending, response_bytes_); }
+  void on_response_bytes(size_t bytes, bool more);
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
   RetryFacts retry_facts() const;
@@ -116,6 +136,18 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler {
   Endpoint* endpoint_ = nullptr;  // lives as long as it has calls
   std::unique_ptr<rpc::ClientCall> attempt_;
   std::unique_ptr<Held> held_;
+  std::unique_ptr<Queued> queued_;
+  enum class Turn : uint8_t {
+    kAwaitsRequest,  // which shows what the call asks of the members
+    kNeeded,
+    kTaken,  // or the call is exempt
+  };
+  Turn turn_ = Turn::kTaken;
+  bool urgent_ = false;  // it uses the endpoint's bypass if there is one
+  bool waited_ = false;  // for its turn
+  size_t response_bytes_ = 0;
+  uint64_t pause_began_us_ = 0;  // while the client has not asked for more of the response
+  uint64_t paused_us_ = 0;
   size_t slot_ = 0;  // in the endpoint's list
   uint64_t started_us_ = 0;
   uint64_t term_ = 0;                      // the endpoint's when the attempt started; 0: unknown

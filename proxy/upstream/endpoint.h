@@ -13,8 +13,8 @@
 // is dialed, and reads and streams move. Writes stay, because they may still arrive. Until it is
 // closed, the suspended connection also keeps the address from changing to another cluster.
 //
-// On a slow link, one client's downloads would delay the others' renewals and writes by seconds.
-// While they delay the probe, those calls and the probes use a connection of their own.
+// One client's transfers would delay the others' calls on a shared connection. While the connection
+// is crowded, small calls, renewals and probes use a second one, the bypass.
 #pragma once
 
 #include <atomic>
@@ -57,7 +57,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   static constexpr uint64_t kMaxSharedIntervals = 30;
   // A suspended connection is reset after this silence, unless its host acknowledges it.
   static constexpr uint64_t kMaxSilenceMs = 15'000;
-  // The bypass opens when a probe is this late, and closes when downloads have paused for so long.
+  // The connection is crowded while it answers calls that had to wait for their turn, or while a
+  // probe is this late behind a download. The bypass closes when neither has happened for so long.
   static constexpr uint64_t kBypassAfterMs = 250;
   static constexpr uint64_t kBypassIdleMs = 2000;
 
@@ -274,6 +275,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   Outlier outlier_;
   env::Timer ejection_timer_;
   AnswerTime answer_time_;
+  uint64_t crowded_ms_ = 0;  // when a call that had waited for its turn was last answered
   std::optional<uint64_t> abandoned_ms_;  // when a write ended that may still be in the socket
 };
 

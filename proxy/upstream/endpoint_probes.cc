@@ -196,7 +196,8 @@ void Endpoint::on_probe_late() {
 }
 
 void Endpoint::close_idle_bypass() {
-  const bool idle = executor_.now_ms() >= connection_.bulk_received_ms() + kBypassIdleMs;
+  const bool idle =
+      executor_.now_ms() >= std::max(crowded_ms_, connection_.bulk_received_ms()) + kBypassIdleMs;
   if (!idle || !connection_.has_bypass()) return;
   connection_.close_bypass();
   move_keep_alives();

@@ -32,7 +32,18 @@ Metrics::Metrics(metrics::Registry& registry)
                            "Calls not retried because the retry budget was exhausted.")),
       requests_refused(registry.counter(
           "gatehouse_proxy_upstream_requests_refused_total",
-          "Calls rejected because every member had reached --max-requests-per-member.")) {}
+          "Calls rejected because every member had reached --max-requests-per-member.")),
+      queue_wait(registry.histogram(
+          "gatehouse_proxy_queue_wait_seconds",
+          "Time that a call waited for its turn. Calls that were sent at once are not counted.",
+          metrics::exponential_buckets(0.004, 4, 8))) {
+  const auto queued = registry.up_down_counter_family(
+      "gatehouse_proxy_queue_waiting_calls",
+      "Calls that wait in the proxy so that they do not overload the members.", {"kind"});
+  for (size_t i = 0; i < queued_calls.size(); ++i) {
+    queued_calls[i] = queued.with({queue::name_of(static_cast<queue::Kind>(i))});
+  }
+}
 
 EndpointMetrics::EndpointMetrics(const Metrics& families, std::string endpoint)
     : families_(families),

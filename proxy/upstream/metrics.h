@@ -6,6 +6,7 @@
 
 #include "common/base/status.h"
 #include "common/metrics/metrics.h"
+#include "proxy/queue/demand.h"
 
 namespace gatehouse::upstream {
 
@@ -22,6 +23,8 @@ struct Metrics {
   metrics::Counter retries;
   metrics::Counter retries_refused;   // by the retry budget
   metrics::Counter requests_refused;  // no member had room
+  std::array<metrics::UpDownCounter, queue::kKindCount> queued_calls;
+  metrics::Histogram queue_wait;  // seconds
 };
 
 // The series of one endpoint, looked up once.

@@ -24,6 +24,7 @@
 #include "common/net/dialer.h"
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
+#include "proxy/upstream/call_queue.h"
 #include "proxy/upstream/endpoint_table.h"
 #include "proxy/upstream/lag_monitor.h"
 #include "proxy/upstream/load.h"
@@ -77,6 +78,8 @@ struct Options {
   uint64_t probe_interval_ms = 2000;
   uint64_t probe_timeout_ms = 2000;  // for a member that has been answering promptly
   uint64_t outage_wait_ms = 15'000;  // see outage.h; 0: off
+  size_t namespace_bytes = 0;        // with which the keys of all clients begin
+  uint64_t clock_offset_us = 0;      // see CallQueue
   // Whether that address speaks TLS is part of it.
   std::function<rpc::SubchannelOptions(const std::string& address)> connection_for;
   NameLookups::DialerFor name_dialer_for = [](const std::string&) { return nullptr; };
@@ -143,6 +146,7 @@ class Upstream final : private env::TurnEndHook {
   // See Outage::keeps_streams().
   bool keeps_streams();
   size_t calls_held() const { return held_.size(); }
+  const CallQueue& queue() const { return queue_; }
 
   // Whether the members have accepted the proxy's account, or it needs none. If not, starts to
   // sign in.
@@ -215,6 +219,7 @@ class Upstream final : private env::TurnEndHook {
   // How long a call that no member has received should be held now; 0: not at all.
   uint64_t hold_ms(bool wait_for_ready);
   void update_outage();
+  void update_queue();
   Status why_unreachable() const;
   // The endpoint for a call's first attempt, or the reason to refuse the call.
   Result<Endpoint*> pick_first(CallKind kind, bool for_leader);
@@ -275,6 +280,7 @@ class Upstream final : private env::TurnEndHook {
   uint64_t first_clean_connection_ = 0;
   Outage outage_{options_.outage_wait_ms};
   std::list<Call*> held_;
+  CallQueue queue_{executor_, options_.clock_offset_us, logger_, metrics_};
   env::Timer follow_timer_{executor_, [this] { follow_list(); }};
   env::Timer first_choice_timer_{executor_, [this] { change_list([](EndpointList&) {}); }};
   std::function<void()> connection_listener_;

@@ -72,8 +72,19 @@ void Upstream::follow_list() {
   if (!held_.empty() && !holds_calls()) {
     for (Call* call : held_) call->wake();
   }
+  update_queue();
   lag_monitor_.on_health();
   if (options_.first_loop) export_health();
+}
+
+void Upstream::update_queue() {
+  CallQueue::Members members{.round_trip_ms = round_trip_ms()};
+  for (const auto& endpoint : endpoints_) {
+    if (!endpoint->usable() || endpoint->status() == nullptr) continue;
+    members.term = std::max(members.term, endpoint->term());
+    members.applied_index = std::max(members.applied_index, endpoint->status()->applied_index);
+  }
+  queue_.on_members(members);
 }
 
 Endpoint* Upstream::find_endpoint(const EndpointId& id) const {

@@ -1,4 +1,5 @@
 add_subdirectory(services)
+add_subdirectory(queue)
 add_subdirectory(upstream)
 add_subdirectory(upgrade)
 add_subdirectory(options)

@@ -1,0 +1,122 @@
+#include "proxy/queue/demand.h"
+
+#include <algorithm>
+#include <array>
+#include <functional>
+
+#include "common/base/check.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
+
+namespace gatehouse::queue {
+namespace {
+
+namespace fields = etcd::fields;
+
+// What the operations of a request add up to.
+struct Operations {
+  std::string_view key;  // of the first list, or else of the first operation
+  bool lists = false;
+  bool writes = false;
+
+  void add_read(std::string_view message, uint32_t key_field, uint32_t end_field);
+  void add_write(std::string_view message);
+  void add_transaction(std::string_view message, int depth);
+};
+
+std::string_view bytes_field(std::string_view message, uint32_t number) {
+  for (codec::ProtoFields field(message); field.next();) {
+    if (field.number() == number && field.is_bytes()) return field.bytes();
+  }
+  return {};
+}
+
+void Operations::add_read(std::string_view message, uint32_t key_field, uint32_t end_field) {
+  if (lists) return;
+  lists = !bytes_field(message, end_field).empty();
+  if (lists || key.empty()) key = bytes_field(message, key_field);
+}
+
+void Operations::add_write(std::string_view message) {
+  static_assert(uint32_t{fields::PutRequest::kKey} == fields::DeleteRangeRequest::kKey);
+  writes = true;
+  if (!lists && key.empty()) key = bytes_field(message, fields::PutRequest::kKey);
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): the depth is bounded.
+void Operations::add_transaction(std::string_view message, int depth) {
+  constexpr int kMaxDepth = 8;
+  if (depth > kMaxDepth) {
+    lists = true;  // it may contain anything
+    return;
+  }
+  for (codec::ProtoFields part(message); !lists && part.next();) {
+    if (!part.is_bytes()) continue;
+    if (part.number() == fields::TxnRequest::kCompare) {
+      add_read(part.bytes(), fields::Compare::kKey, fields::Compare::kRangeEnd);
+      continue;
+    }
+    for (codec::ProtoFields operation(part.bytes()); operation.next();) {
+      if (!operation.is_bytes()) continue;
+      if (operation.number() == fields::RequestOp::kRequestTxn) {
+        add_transaction(operation.bytes(), depth + 1);
+      } else if (operation.number() == fields::RequestOp::kRequestRange) {
+        add_read(operation.bytes(), fields::RangeRequest::kKey, fields::RangeRequest::kRangeEnd);
+      } else {
+        add_write(operation.bytes());
+      }
+    }
+  }
+}
+
+}  // namespace
+
+std::string_view name_of(Kind kind) {
+  static constexpr std::array<std::string_view, kKindCount> kNames = {"read", "list", "write",
+                                                                      "login"};
+  return kNames[static_cast<size_t>(kind)];
+}
+
+std::string_view directory_of(std::string_view key, size_t depth) {
+  size_t end = 0;
+  for (size_t i = 1; i < key.size() && depth > 0; ++i) {
+    if (key[i] >= '0' && key[i] <= '9') break;
+    if (key[i] != '/') continue;
+    end = i + 1;
+    --depth;
+  }
+  return key.substr(0, end);
+}
+
+Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespace_bytes) {
+  const uint32_t weight = weight_of(request.size());
+  const std::hash<std::string_view> hash;
+  Operations found;
+  switch (rpc.work) {
+    case etcd::Work::kExempt:
+      CHECK_MSG(false, "an exempt call is not queued");
+      break;
+    case etcd::Work::kLogin:
+      return {Kind::kLogin, 0, kUnknownWeight};
+    case etcd::Work::kOtherRead:
+      return {Kind::kRead, hash(rpc.path), weight};
+    case etcd::Work::kOtherWrite:
+      return {Kind::kWrite, hash(rpc.path), weight};
+    case etcd::Work::kKeyRead:
+      found.add_read(request, fields::RangeRequest::kKey, fields::RangeRequest::kRangeEnd);
+      break;
+    case etcd::Work::kKeyWrite:
+      found.add_write(request);
+      break;
+    case etcd::Work::kTransaction:
+      found.add_transaction(request, 0);
+      break;
+  }
+  const std::string_view key = found.key.substr(std::min(namespace_bytes, found.key.size()));
+  // One application's lists can differ in size by any factor, so they are told apart more finely.
+  if (found.lists)
+    return {Kind::kList, hash(directory_of(key, 2)), std::max(weight, kUnknownWeight)};
+  return {found.writes ? Kind::kWrite : Kind::kRead, hash(directory_of(key, 1)), weight};
+}
+
+}  // namespace gatehouse::queue

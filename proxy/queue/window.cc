@@ -1,0 +1,141 @@
+#include "proxy/queue/window.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/queue/demand.h"
+
+namespace gatehouse::queue {
+namespace {
+
+constexpr uint32_t kTimedCalls = 8;
+// One round divides the size by at most this, because it may have been a stall.
+constexpr uint64_t kMaxCut = 8;
+// A drain costs about one latency of throughput, so slow calls drain less often.
+constexpr uint64_t kMinPeriodUs = 1'000'000;
+constexpr uint64_t kMaxPeriodUs = 8'000'000;
+constexpr uint64_t kLatenciesPerPeriod = 16;
+// A round whose calls hang is given up after this long.
+constexpr uint64_t kMaxRoundUs = 10'000'000;
+// Beyond this delay, deadlines and leases are at risk, and the calls may add only a little.
+constexpr uint64_t kHarmfulUs = 300'000;
+// A call that is answered this soon has cost the member little more than its bytes.
+constexpr uint64_t kQuickUs = 3000;
+
+}  // namespace
+
+// A share of the base is allowed too. A member divides itself in proportion to what each client has
+// in flight, so a fixed allowance would leave nearly everything to a client that bypasses the proxy.
+uint64_t Window::allowed_us() const {
+  return std::max(base_us_ * 5 / 4 + kTargetUs, std::min(base_us_ * 5 / 2, kHarmfulUs));
+}
+
+void Window::begin_period(uint64_t in_flight, uint64_t now_us) {
+  const uint64_t latency_us = round_trip_us_ + std::min(base_us_, drained_base_us_);
+  uint64_t period_us = kMinPeriodUs;
+  while (period_us < std::min(kMaxPeriodUs, kLatenciesPerPeriod * latency_us)) period_us *= 2;
+  next_drain_us_ = (now_us / period_us + 1) * period_us;
+  const uint64_t pending_us = timing_.sent > 0 ? now_us - timing_.began_us : 0;
+  if (pending_us > kMaxRoundUs) next_round();
+  const bool delayed = delay_us_ > kTargetUs / 2 || pending_us > round_trip_us_ + kTargetUs;
+  if (drain_ || !delayed || (in_flight <= kMinSize && !full_)) return;
+  next_round();
+  drain_ = Drain{.began_us = now_us,
+                 .min_us = delay_us_ - std::min(delay_us_, drained_base_us_),
+                 .in_flight = in_flight};
+}
+
+Window::Round Window::on_sent(uint64_t in_flight, uint32_t weight, uint64_t now_us) {
+  const uint64_t total = in_flight + weight;
+  timing_.peak_in_flight = std::max(timing_.peak_in_flight, total);
+  timing_.loaded = timing_.loaded || (in_flight > 0 && total > kMinSize);
+  if (timing_.sent == kTimedCalls || timing_.ended > 0) return 0;
+  // Other windows take about one delay to empty too.
+  if (drain_ && (in_flight > kDrainSize || now_us < drain_->began_us + drain_->min_us)) return 0;
+  if (timing_.sent++ == 0) timing_.began_us = now_us;
+  timing_.sample_in_flight = std::max(timing_.sample_in_flight, total);
+  timing_.heaviest = std::max<uint64_t>(timing_.heaviest, weight);
+  return round_;
+}
+
+void Window::on_answer(Round round, const Answer& answer) {
+  if (round != round_) return;
+  ++timing_.answered;
+  timing_.total_delay_us += answer.delay_us;
+  timing_.small_size =
+      std::min(timing_.small_size, kInitialSize * answer.weight / weight_of(answer.response_bytes));
+  end_call();
+}
+
+void Window::on_no_answer(Round round) {
+  if (round == round_) end_call();
+}
+
+void Window::end_call() {
+  if (++timing_.ended < timing_.sent) return;
+  if (timing_.answered > 0) drain_ ? end_drain() : end_round();
+  next_round();
+}
+
+void Window::end_drain() {
+  // The time that the window took to empty shows its delay too, if the last round does not.
+  const uint64_t loaded_us =
+      std::max(round_trip_us_ + delay_us_, timing_.began_us - drain_->began_us);
+  delay_us_ = base_us_ = drained_base_us_ = timing_.total_delay_us / timing_.answered;
+  const uint64_t fitting =
+      drain_->in_flight * allowed_latency_us() / std::max<uint64_t>(loaded_us, 1);
+  if (fitting < drain_->in_flight) size_ = std::max(kMinSize, std::min(size_, fitting));
+  cut_.reset();
+}
+
+void Window::end_round() {
+  delay_us_ = timing_.total_delay_us / timing_.answered;
+  const std::optional<Cut> cut = std::exchange(cut_, std::nullopt);
+  if (cut && delay_us_ >= cut->delay_us * 3 / 4 && delay_us_ <= cut->delay_us * 3 / 2) {
+    // Holding calls back has made no difference, so the delay is not theirs.
+    base_us_ = delay_us_;
+    size_ = cut->size;
+    return;
+  }
+  const bool loaded = timing_.loaded || full_;
+  if (!loaded || delay_us_ < base_us_) base_us_ = delay_us_;
+  if (delay_us_ > allowed_us()) return shrink();
+  if (!ever_cut_ && delay_us_ < kQuickUs && timing_.sample_in_flight >= kUnknownWeight) {
+    size_ = std::max(size_, timing_.small_size);
+  }
+  if (std::exchange(full_, false)) grow();
+}
+
+void Window::shrink() {
+  const uint64_t used = std::min(size_, timing_.peak_in_flight);
+  const uint64_t fitting = used * allowed_latency_us() / (round_trip_us_ + delay_us_);
+  const uint64_t size = std::max({kMinSize, used / kMaxCut, fitting});
+  if (2 * std::max(size, timing_.heaviest) <= used) cut_ = Cut{size_, delay_us_};
+  size_ = size;
+  ever_cut_ = true;
+  full_ = false;
+}
+
+void Window::grow() {
+  const uint64_t used = timing_.sample_in_flight;
+  const uint64_t fitting = used * allowed_latency_us() / (round_trip_us_ + delay_us_ + 1);
+  // On a long link, the two latencies are close to each other even if nothing is queued.
+  const bool unqueued = delay_us_ < allowed_us() / 4;
+  size_ = std::max(size_, unqueued ? 2 * used : std::min(2 * used, fitting));
+}
+
+void Window::next_round() {
+  ++round_;
+  timing_ = {};
+  drain_.reset();
+}
+
+void Window::on_idle() {
+  size_ = std::max(size_, kInitialSize);
+  ever_cut_ = false;
+  cut_.reset();
+  full_ = false;
+  next_round();
+}
+
+}  // namespace gatehouse::queue

@@ -1,0 +1,73 @@
+#include "proxy/queue/demand.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "proto/rpc.pb.h"
+
+namespace gatehouse::queue {
+namespace {
+
+Demand demand(const char* method, const google::protobuf::Message& request,
+              size_t namespace_bytes = 0) {
+  return demand_of(*etcd::find_rpc(std::string("/etcdserverpb.") + method),
+                   request.SerializeAsString(), namespace_bytes);
+}
+
+Demand put(const std::string& key, size_t value_bytes = 1, size_t namespace_bytes = 0) {
+  etcdserverpb::PutRequest request;
+  request.set_key(key);
+  request.set_value(std::string(value_bytes, 'v'));
+  return demand("KV/Put", request, namespace_bytes);
+}
+
+TEST(Demand, DirectoriesLeaveOutNamesAndNumbers) {
+  EXPECT_EQ(directory_of("/app/jobs/a", 1), "/app/");
+  EXPECT_EQ(directory_of("/app/jobs/a/b", 2), "/app/jobs/");
+  EXPECT_EQ(directory_of("/app/17/state", 2), "/app/");
+  EXPECT_EQ(directory_of("app/key", 2), "app/");
+  EXPECT_EQ(directory_of("/key", 1), "");
+  EXPECT_EQ(directory_of("", 1), "");
+}
+
+TEST(Demand, WritesWeighTheirSizeAndAreToldApartByDirectory) {
+  EXPECT_EQ(put("/a/k").kind, Kind::kWrite);
+  EXPECT_EQ(put("/a/k").weight, 1U);
+  EXPECT_EQ(put("/a/k", 10'000).weight, 20U);
+  EXPECT_EQ(put("/a/k").space, put("/a/other/k").space);
+  EXPECT_NE(put("/a/k").space, put("/b/k").space);
+  EXPECT_EQ(put("/team//a/k", 1, 6).space, put("/a/k").space);
+}
+
+TEST(Demand, ARangeAnywhereInATransactionMakesItAList) {
+  etcdserverpb::RangeRequest range;
+  range.set_key("/big/");
+  EXPECT_EQ(demand("KV/Range", range).kind, Kind::kRead);
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = range;
+  EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kRead);
+  txn.add_success()->mutable_request_put()->set_key("/other/k");
+  EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kWrite);
+
+  range.set_range_end("/big0");
+  const Demand list = demand("KV/Range", range);
+  EXPECT_EQ(list.kind, Kind::kList);
+  EXPECT_EQ(list.weight, kUnknownWeight);
+  *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_range() = range;
+  EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kList);
+  EXPECT_EQ(demand("KV/Txn", txn).space, list.space);
+}
+
+TEST(Demand, RenewalsAndAdministrationAreExempt) {
+  for (const char* path : {"Lease/LeaseKeepAlive", "Watch/Watch", "Maintenance/Status",
+                           "Maintenance/Alarm", "Cluster/MemberRemove", "KV/Compact"}) {
+    EXPECT_EQ(etcd::find_rpc(std::string("/etcdserverpb.") + path)->work, etcd::Work::kExempt)
+        << path;
+  }
+  EXPECT_EQ(demand("Auth/Authenticate", etcdserverpb::AuthenticateRequest()).kind, Kind::kLogin);
+  EXPECT_EQ(demand("Lease/LeaseGrant", etcdserverpb::LeaseGrantRequest()).kind, Kind::kWrite);
+}
+
+}  // namespace
+}  // namespace gatehouse::queue

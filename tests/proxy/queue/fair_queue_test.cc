@@ -1,0 +1,117 @@
+#include "proxy/queue/fair_queue.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <string>
+
+namespace gatehouse::queue {
+namespace {
+
+class FairQueueTest : public ::testing::Test {
+ protected:
+  struct Call : Ticket {
+    std::string client;
+  };
+  static constexpr Demand kList = {Kind::kList, 1, kUnknownWeight};
+
+  Call& call(const std::string& client, Demand demand = kList, uint64_t deadline_us = UINT64_MAX) {
+    Call& added = calls_.emplace_back();
+    added.client = client;
+    queue_.enter(added, demand, client, deadline_us, now_us_);
+    return added;
+  }
+  // Takes the window's four places and the two spare ones.
+  void fill() {
+    for (int i = 0; i < 6; ++i) ASSERT_FALSE(call("heavy").waiting());
+  }
+  void end(size_t index, Ending ending) {
+    FairQueue::end(calls_[index], ending, 1'000'000, now_us_);
+  }
+  // The first letters of the clients whose calls may be sent now.
+  std::string released() {
+    std::string clients;
+    while (Ticket* const ticket = queue_.next(now_us_))
+      clients += static_cast<Call*>(ticket)->client[0];
+    return clients;
+  }
+
+  std::deque<Call> calls_;
+  FairQueue queue_;
+  uint64_t now_us_ = 1000;
+};
+
+TEST_F(FairQueueTest, OtherKindsAndSpacesDoNotWait) {
+  fill();
+  EXPECT_TRUE(call("light").waiting());
+  EXPECT_FALSE(call("heavy", {Kind::kList, 2, kUnknownWeight}).waiting());
+  const Call& write = call("heavy", {Kind::kWrite, 1, 1});
+  EXPECT_FALSE(write.waiting());
+  EXPECT_FALSE(write.bulk());
+}
+
+TEST_F(FairQueueTest, ClientsTakeTurns) {
+  fill();
+  for (const char* client : {"a", "a", "a", "a", "b", "c", "b"}) call(client);
+  ASSERT_EQ(queue_.backlogs(now_us_).size(), 3U);
+  EXPECT_EQ(queue_.backlogs(now_us_)[0].calls, 4U);
+  for (size_t i = 0; i < 4; ++i) end(i, Ending::kOther);
+  EXPECT_EQ(released(), "abca");
+}
+
+TEST_F(FairQueueTest, SparePlacesAreForClientsWithoutWaitingCalls) {
+  fill();
+  call("heavy");
+  end(4, Ending::kAnswered);
+  EXPECT_TRUE(call("heavy").waiting());
+  EXPECT_FALSE(call("light").waiting());
+}
+
+TEST_F(FairQueueTest, AnAbandonedCallKeepsItsPlaceUntilALaterOneIsAnswered) {
+  fill();
+  for (int i = 0; i < 5; ++i) call("heavy");
+  end(0, Ending::kAbandoned);
+  end(1, Ending::kAbandoned);
+  EXPECT_EQ(released(), "");
+  end(2, Ending::kAnswered);
+  EXPECT_EQ(released(), "hhh");
+}
+
+TEST_F(FairQueueTest, ACallThatCannotMeetItsDeadlineIsNotSent) {
+  fill();
+  const Call& late = call("late", kList, 510'000);
+  call("patient");
+  now_us_ = 500'000;
+  end(0, Ending::kOther);
+  EXPECT_EQ(released(), "p");
+  EXPECT_TRUE(late.waiting());
+}
+
+TEST_F(FairQueueTest, SilentCallsLoseTheirPlacesButTransfersDoNot) {
+  fill();
+  for (int i = 0; i < 5; ++i) call("heavy");
+  now_us_ = 900'000;
+  FairQueue::on_progress(calls_[0], now_us_);
+  EXPECT_EQ(released(), "");
+  now_us_ = 1'100'000;
+  EXPECT_EQ(released(), "");  // it drains first
+  end(0, Ending::kOther);
+  EXPECT_NE(released(), "");
+}
+
+TEST_F(FairQueueTest, ANewLeaderGetsAFullWindow) {
+  fill();
+  for (int i = 0; i < 5; ++i) call("heavy");
+  queue_.free_places();
+  EXPECT_EQ(released(), "hhhh");
+}
+
+TEST_F(FairQueueTest, AWriteFollowsAnAbandonedOneOnItsConnection) {
+  const Demand put = {Kind::kWrite, 1, 1};
+  EXPECT_FALSE(call("a", put).bulk());
+  end(0, Ending::kAbandoned);
+  EXPECT_TRUE(call("a", put).bulk());
+}
+
+}  // namespace
+}  // namespace gatehouse::queue
