@@ -44,6 +44,10 @@ add_test(NAME examples/three-hosts COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_
          --bin $<TARGET_FILE_DIR:gatehouse-member> --outage 20)
 set_tests_properties(examples/three-hosts PROPERTIES TIMEOUT 300 LABELS examples SKIP_RETURN_CODE 77)
 
+add_test(NAME examples/noisy-neighbor COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/noisy-neighbor/noisy_neighbor.py
+         --proxy $<TARGET_FILE:gatehouse-proxy>)
+set_tests_properties(examples/noisy-neighbor PROPERTIES TIMEOUT 180 LABELS examples RUN_SERIAL ON)
+
 add_test(NAME examples/self-healing COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/self-healing/self_healing.py
          --bin $<TARGET_FILE_DIR:gatehousectl>)
 set_tests_properties(examples/self-healing PROPERTIES TIMEOUT 300 LABELS examples)
