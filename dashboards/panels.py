@@ -257,6 +257,11 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
              "{{instance}} to {{endpoint}}"),
             ("sum by (instance) (gatehouse_proxy_rest_requests_in_flight{@})", "{{instance}} REST")),
               "In-flight calls and streams. Watches are long-lived and do not indicate a backlog.", width=24),
+        Panel("Waiting calls", LINES, "short",
+              (("sum by (instance, kind) (gatehouse_proxy_queue_waiting_calls{@})", "{{instance}} {{kind}}"),),
+              "Calls that a proxy holds so that they do not overload the members. Its page /debug/held names the clients."),
+        Panel("Time spent waiting", LINES, "s", quantiles("gatehouse_proxy_queue_wait_seconds", "instance", "{{instance}}"),
+              "Of the calls that had to wait for their turn.", no_value=NONE_REPORTED),
     )),
     ("Mirrors: reads", (
         Panel("Mirror hit ratio", STAT, "percentunit",

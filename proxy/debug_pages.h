@@ -9,6 +9,7 @@ namespace gatehouse::proxy {
 
 inline constexpr char kConnectionsPage[] = "connections";
 inline constexpr char kDeclarationsPage[] = "declarations";
+inline constexpr char kHeldPage[] = "held";
 inline constexpr char kKeptPage[] = "kept";
 inline constexpr char kMirrorsPage[] = "mirrors";
 inline constexpr char kQueuesPage[] = "queues";
@@ -21,6 +22,7 @@ inline std::vector<debug::PageInfo> debug_pages() {
   return {
       {kConnectionsPage, "clients: streams, and bytes that they have not taken"},
       {kDeclarationsPage, "rejected declarations of services and templates"},
+      {kHeldPage, "clients whose calls wait so that they do not overload the members"},
       {kKeptPage, "instances with an expired lease that stay in DNS or templates",
        /*has_keys=*/true},
       {kMirrorsPage,

@@ -13,7 +13,7 @@ namespace gatehouse::proxy {
 
 // Serves until SIGTERM, SIGINT or an upgrade, then drains. Returns OK, or why it could not start.
 // `parse` makes the options anew when their file has changed (reload.h).
-Status run(const Options& options, const std::function<ParsedOptions()>& parse,
+Status run(Options options, const std::function<ParsedOptions()>& parse,
            upgrade::Inheritance& inheritance, const log::Logger& logger);
 
 }  // namespace gatehouse::proxy

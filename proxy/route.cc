@@ -224,6 +224,7 @@ void Route::show() {
     sources_.push_back(shared_.process.pages.add(page, options_.name, loop_, std::move(tell)));
   };
   add(kUpstreamsPage, [this](debug::Part& part) { upstream_.tell(part); });
+  add(kHeldPage, [this](debug::Part& part) { upstream_.queue().describe(part); });
   add(kQueuesPage, [this](debug::Part& part) {
     if (!part.item()) return;
     part.add("keep_alives", keep_alives_.waiting());

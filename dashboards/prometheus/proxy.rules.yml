@@ -66,6 +66,15 @@ groups:
           description: "{{ $value | humanize }} retries were denied in five minutes on {{ $labels.instance }}."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: Check the members; several are failing at once.
+      - alert: GatehouseProxyHoldsClient
+        expr: rate(gatehouse_proxy_queue_wait_seconds_sum[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An application asks more of the cluster than it can serve.
+          description: "On average, {{ $value | humanize }} calls are waiting in {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
+          action: Find the client in the proxy's log or at /debug/held, and reduce its load.
       - alert: GatehouseProxyMemberSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, endpoint, le) (label_replace(

@@ -31,5 +31,7 @@ if(TARGET gatehouse-member AND TARGET gatehouse-proxy)
   # CI draws each workload once, from a fixed seed, so that its verdict depends only on the commit.
   driver_test(comparison-brief 600 comparison_test.py --seed 1 --draw 23)
   driver_test(comparison 1800 comparison_test.py)
+  driver_test(neighbors-brief 300 neighbors_test.py upload write-overload login-flood)
+  driver_test(neighbors 3600 neighbors_test.py)
   driver_test(apiserver 600 apiserver_test.py)
 endif()

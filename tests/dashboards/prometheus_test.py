@@ -16,7 +16,7 @@ from tests.lib.cluster import wait_for
 
 DATA_TIMEOUT_S = 90.0  # for all queries together: some histograms fill slowly, such as that of the round trips
 # These list events that the load does not cause. So do the overview's tiles.
-MAY_BE_EMPTY = {"Failed requests", "Failed gRPC requests", "Autopilot actions", "Alarms"}
+MAY_BE_EMPTY = {"Time spent waiting", "Failed requests", "Failed gRPC requests", "Autopilot actions", "Alarms"}
 
 
 def setUpModule():

@@ -66,6 +66,16 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyFailedRestRequests",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p"}', value: 1}]
 
+  - name: a client is held on one proxy, and only now and then on another
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_proxy_queue_wait_seconds_sum{job="gatehouse-proxy",instance="p"}', values: 0+6000x20}
+      - {series: 'gatehouse_proxy_queue_wait_seconds_sum{job="gatehouse-proxy",instance="q"}', values: 0+5x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyHoldsClient",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p"}', value: 1}]
+
   - name: the retry budget is spent
     interval: 1m
     input_series:

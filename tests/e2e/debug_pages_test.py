@@ -43,8 +43,8 @@ class DebugPages(Case):
         members = self.members()
         proxy = self.proxy(members.endpoints)
         for port, names in ((port_of(members.endpoints[0]), ["connections", "peers", "queues", "watchers"]),
-                            (proxy.port, ["connections", "declarations", "kept", "mirrors", "queues", "services", "templates", "upstreams",
-                                          "watchers"])):
+                            (proxy.port, ["connections", "declarations", "held", "kept", "mirrors", "queues", "services", "templates",
+                                          "upstreams", "watchers"])):
             status, body = cluster.http_get(port, "/debug/")
             self.assertEqual(status, 200)
             self.assertEqual([line.split()[0] for line in body.decode().splitlines()], [f"/debug/{name}" for name in names])

@@ -56,7 +56,7 @@ STAGES = {
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd", r"e2e/mistakes",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
-        r"cluster/(encodings|history_mixed)", r"clients/(scenarios|comparison)-brief", r"network/brief", r".*-go",
+        r"cluster/(encodings|history_mixed)", r"clients/(scenarios|comparison|neighbors)-brief", r"network/brief", r".*-go",
         r"dashboards/(rules|states|prometheus|overview)", r"compatibility/(flags|routes|metrics)",
     ), packages=("clients", "node", "network"), jobs_per_core=2,
         needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER, NGINX_HAPROXY_PROMETHEUS)),
@@ -75,7 +75,7 @@ STAGES = {
     ), packages=("clients", "node"), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
     "network": Stage("client libraries during faults, proxied against direct clients, and clusters with DNS names, firewalls and delay",
-                     (r"clients/(scenarios|endurance|comparison|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
+                     (r"clients/(scenarios|endurance|comparison|neighbors|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
                      needs=(ETCD_37, *DRIVERS)),
     "compatibility": Stage("a rolling upgrade from the latest release, its recording, and set-ups of earlier releases", (
         r"compatibility/(?!differences$).*", r"e2e/(stolen_host|released_setups)",
