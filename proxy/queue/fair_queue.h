@@ -3,7 +3,8 @@
 // Calls of the same kind and space (demand.h) form a *group* with its own window (window.h). An
 // application that floods the cluster fills the windows of its groups, and waits. The others are in
 // other groups, and never wait for it. Within a full group, clients take turns, and a client that has
-// no call waiting may take one of two spare places.
+// no call waiting may take one of two spare places. A client's calls are sent in order, unless some give
+// up waiting. Then the newest go first, because they can still succeed.
 //
 // A call keeps its place until a member has answered it. If its client leaves first, the member may
 // still be working on it, so the place stays taken until a later call is answered. A place is also
@@ -63,12 +64,15 @@ class Ticket {
   Kind kind_ = Kind::kRead;
   bool spare_ = false;
   bool bulk_ = false;
+  bool excess_ = false;
   uint32_t weight_ = 0;
   Group* group_ = nullptr;
+  std::string_view client_name_;
   std::list<Client>::iterator client_;  // while it waits
   std::list<Ticket*>::iterator entry_;  // in its client's calls, or in the group's placed ones
   uint64_t deadline_us_ = 0;
-  uint64_t since_us_ = 0;   // when it began to wait, and then when it was sent
+  uint64_t entered_us_ = 0;
+  uint64_t sent_us_ = 0;
   uint64_t active_us_ = 0;  // when it was sent or last made progress
   uint64_t sequence_ = 0;
   Window::Round round_ = 0;
@@ -86,16 +90,23 @@ class FairQueue {
   static constexpr size_t kGroupsPerKind = 16;
   // While calls wait, next() must be called at least this often, and after each end().
   static constexpr uint64_t kPollMs = 50;
+  // See may_exceed().
+  static constexpr size_t kMaxExcess = 4;
 
   FairQueue();
   ~FairQueue();
 
   // Returns true if the call may be sent now. Otherwise it waits until next() returns it.
-  // `client` names a connection. `deadline_us` is UINT64_MAX if there is none.
+  // `client` names a connection, and stays valid until end(). `deadline_us` is UINT64_MAX if there is
+  // none.
   bool enter(Ticket& ticket, const Demand& demand, std::string_view client, uint64_t deadline_us,
              uint64_t now_us);
   // A waiting call that may now be sent; null if there is none.
   Ticket* next(uint64_t now_us);
+  // For a call that may be sent, but finds every member at the operator's `limit` of calls. Returns
+  // true if it is so light that it should be sent anyway: its client has fewer than `limit` and fewer
+  // than kMaxExcess other calls in flight, and its group has fewer than kMaxExcess such exceptions.
+  bool may_exceed(Ticket& ticket, size_t limit);
   // A part of the call's response has arrived.
   static void on_progress(Ticket& ticket, uint64_t now_us);
   // Does nothing for a ticket that has not been entered.

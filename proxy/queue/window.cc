@@ -12,13 +12,15 @@ constexpr uint32_t kTimedCalls = 8;
 // One round divides the size by at most this, because it may have been a stall.
 constexpr uint64_t kMaxCut = 8;
 // A drain costs about one latency of throughput, so slow calls drain less often.
-constexpr uint64_t kMinPeriodUs = 1'000'000;
+constexpr uint64_t kMinPeriodUs = 2'000'000;
 constexpr uint64_t kMaxPeriodUs = 8'000'000;
 constexpr uint64_t kLatenciesPerPeriod = 16;
 // A round whose calls hang is given up after this long.
 constexpr uint64_t kMaxRoundUs = 10'000'000;
 // Beyond this delay, deadlines and leases are at risk, and the calls may add only a little.
 constexpr uint64_t kHarmfulUs = 300'000;
+// Under a steady load, the base is at most this many times the delay of a lucky round.
+constexpr uint64_t kMaxSpread = 4;
 // A call that is answered this soon has cost the member little more than its bytes.
 constexpr uint64_t kQuickUs = 3000;
 
@@ -27,8 +29,12 @@ constexpr uint64_t kQuickUs = 3000;
 // A share of the base is allowed too. A member divides itself in proportion to what each client has
 // in flight, so a fixed allowance would leave nearly everything to a client that bypasses the proxy.
 uint64_t Window::allowed_us() const {
-  return std::max(base_us_ * 5 / 4 + kTargetUs, std::min(base_us_ * 5 / 2, kHarmfulUs));
+  return std::max(base_us_ * 5 / 4 + kTargetUs + link_allowance_us(),
+                  std::min(base_us_ * 5 / 2, kHarmfulUs));
 }
+
+// On a long link, calls travel in bursts. A member that may not queue a burst is idle between them.
+uint64_t Window::link_allowance_us() const { return std::min(round_trip_us_, kHarmfulUs / 2); }
 
 void Window::begin_period(uint64_t in_flight, uint64_t now_us) {
   const uint64_t latency_us = round_trip_us_ + std::min(base_us_, drained_base_us_);
@@ -37,7 +43,8 @@ void Window::begin_period(uint64_t in_flight, uint64_t now_us) {
   next_drain_us_ = (now_us / period_us + 1) * period_us;
   const uint64_t pending_us = timing_.sent > 0 ? now_us - timing_.began_us : 0;
   if (pending_us > kMaxRoundUs) next_round();
-  const bool delayed = delay_us_ > kTargetUs / 2 || pending_us > round_trip_us_ + kTargetUs;
+  const bool delayed = delay_us_ > kTargetUs / 2 + link_allowance_us() ||
+                       pending_us > round_trip_us_ + kTargetUs + link_allowance_us();
   if (drain_ || !delayed || (in_flight <= kMinSize && !full_)) return;
   next_round();
   drain_ = Drain{.began_us = now_us,
@@ -45,11 +52,14 @@ void Window::begin_period(uint64_t in_flight, uint64_t now_us) {
                  .in_flight = in_flight};
 }
 
-Window::Round Window::on_sent(uint64_t in_flight, uint32_t weight, uint64_t now_us) {
+Window::Round Window::on_sent(uint64_t in_flight, uint32_t weight, bool more_wait,
+                              uint64_t now_us) {
   const uint64_t total = in_flight + weight;
   timing_.peak_in_flight = std::max(timing_.peak_in_flight, total);
   timing_.loaded = timing_.loaded || (in_flight > 0 && total > kMinSize);
   if (timing_.sent == kTimedCalls || timing_.ended > 0) return 0;
+  // The first calls of a burst would not show the delay of a full window.
+  if (more_wait && 4 * (total + weight) <= 3 * limit() && !drain_) return 0;
   // Other windows take about one delay to empty too.
   if (drain_ && (in_flight > kDrainSize || now_us < drain_->began_us + drain_->min_us)) return 0;
   if (timing_.sent++ == 0) timing_.began_us = now_us;
@@ -61,6 +71,7 @@ Window::Round Window::on_sent(uint64_t in_flight, uint32_t weight, uint64_t now_
 void Window::on_answer(Round round, const Answer& answer) {
   if (round != round_) return;
   ++timing_.answered;
+  timing_.abandoned = timing_.abandoned || answer.abandoned;
   timing_.total_delay_us += answer.delay_us;
   timing_.small_size =
       std::min(timing_.small_size, kInitialSize * answer.weight / weight_of(answer.response_bytes));
@@ -81,7 +92,11 @@ void Window::end_drain() {
   // The time that the window took to empty shows its delay too, if the last round does not.
   const uint64_t loaded_us =
       std::max(round_trip_us_ + delay_us_, timing_.began_us - drain_->began_us);
-  delay_us_ = base_us_ = drained_base_us_ = timing_.total_delay_us / timing_.answered;
+  delay_us_ = timing_.total_delay_us / timing_.answered;
+  // Beside another client's load, a single measurement can be far too low.
+  const uint64_t former_us = drained_base_us_ != 0 ? drained_base_us_ : 2 * delay_us_;
+  base_us_ = std::max(delay_us_, std::min(base_us_, former_us));
+  drained_base_us_ = delay_us_;
   const uint64_t fitting =
       drain_->in_flight * allowed_latency_us() / std::max<uint64_t>(loaded_us, 1);
   if (fitting < drain_->in_flight) size_ = std::max(kMinSize, std::min(size_, fitting));
@@ -91,19 +106,32 @@ void Window::end_drain() {
 void Window::end_round() {
   delay_us_ = timing_.total_delay_us / timing_.answered;
   const std::optional<Cut> cut = std::exchange(cut_, std::nullopt);
-  if (cut && delay_us_ >= cut->delay_us * 3 / 4 && delay_us_ <= cut->delay_us * 3 / 2) {
+  if (cut && !timing_.abandoned && delay_us_ >= cut->delay_us * 3 / 4 &&
+      delay_us_ <= cut->delay_us * 3 / 2) {
     // Holding calls back has made no difference, so the delay is not theirs.
     base_us_ = delay_us_;
     size_ = cut->size;
     return;
   }
-  const bool loaded = timing_.loaded || full_;
-  if (!loaded || delay_us_ < base_us_) base_us_ = delay_us_;
+  update_base();
   if (delay_us_ > allowed_us()) return shrink();
   if (!ever_cut_ && delay_us_ < kQuickUs && timing_.sample_in_flight >= kUnknownWeight) {
     size_ = std::max(size_, timing_.small_size);
   }
   if (std::exchange(full_, false)) grow();
+}
+
+void Window::update_base() {
+  if (timing_.loaded) {
+    base_us_ = std::min(base_us_, kMaxSpread * delay_us_);
+  } else if (full_) {
+    // The window cannot hold back more. Until a drain shows the share of other windows in the delay,
+    // it is taken for base.
+    if (drained_base_us_ == 0)
+      base_us_ = std::max(base_us_, std::min(delay_us_, kHarmfulUs * 2 / 5));
+  } else {
+    base_us_ = delay_us_;
+  }
 }
 
 void Window::shrink() {
@@ -130,8 +158,17 @@ void Window::next_round() {
   drain_.reset();
 }
 
+// The members may replicate a whole burst as one batch, and over a slow link, all of it would be late.
+// A smaller first burst costs a further round trip, so it grows with the distance.
+void Window::expect_uploads() {
+  constexpr uint64_t kUsPerUnit = 10;
+  if (size_ != kInitialSize) return;
+  size_ = std::clamp(round_trip_us_ / kUsPerUnit, kInitialSize / 4, kInitialSize);
+}
+
 void Window::on_idle() {
   size_ = std::max(size_, kInitialSize);
+  drained_base_us_ = 0;
   ever_cut_ = false;
   cut_.reset();
   full_ = false;

@@ -2,12 +2,12 @@
 //
 // A member works on everything that it has received, so whatever is in flight beyond its capacity
 // only delays the other clients. The window is sized to keep that delay short while the member stays
-// busy. It works in rounds: the first few calls of a round are timed, and their mean delay, which is
+// busy. It works in rounds: a few calls of each round are timed, and their mean delay, which is
 // the latency without the link's round trip, decides whether the window grows or shrinks.
 //
 // Not all delay is caused by these calls. A slow disk, an expensive request or a client that
 // bypasses the proxy would make the window collapse to no purpose. While the delay is noticeable,
-// the window therefore *drains* about once a second: it lets hardly any calls pass for one
+// the window therefore *drains* every two seconds: it lets hardly any calls pass for one
 // round. The delay that remains is the *base*, and the allowed delay is derived from it. All windows
 // drain at the same instants of their clock, so that they do not take each other's calls for base.
 // For the same reason, a deep cut that leaves the delay as it was is undone.
@@ -35,6 +35,7 @@ class Window {
     uint64_t delay_us = 0;
     uint32_t weight = 1;
     size_t response_bytes = 0;
+    bool abandoned = false;  // the delay is only the time until the client gave up
   };
 
   // The weight that may be in flight. A single call may weigh more.
@@ -42,6 +43,7 @@ class Window {
   // The mean delay of the last round, and the most that is accepted.
   uint64_t delay_us() const { return delay_us_; }
   uint64_t allowed_us() const;
+  uint64_t allowed_latency_us() const { return round_trip_us_ + allowed_us(); }
 
   void set_round_trip(uint64_t round_trip_us) { round_trip_us_ = round_trip_us; }
   // Begins a drain if one is due. Call it before asking for limit().
@@ -52,9 +54,9 @@ class Window {
   void on_full() {
     if (!drain_) full_ = true;
   }
-  // `in_flight` is the weight without this call. A call with a round must be passed to on_answer()
-  // or on_no_answer().
-  Round on_sent(uint64_t in_flight, uint32_t weight, uint64_t now_us);
+  // `in_flight` is the weight without this call. `more_wait`: others are waiting to follow it. A call
+  // with a round must be passed to on_answer() or on_no_answer().
+  Round on_sent(uint64_t in_flight, uint32_t weight, bool more_wait, uint64_t now_us);
   void on_answer(Round round, const Answer& answer);
   void on_no_answer(Round round);
   // A call has been silent for so long that a drain should not wait for it.
@@ -63,6 +65,8 @@ class Window {
   }
   // Nothing is in flight or waiting. The next burst gets at least the initial window.
   void on_idle();
+  // That burst begins with a large write.
+  void expect_uploads();
 
  private:
   struct Timing {
@@ -75,7 +79,8 @@ class Window {
     uint64_t heaviest = 0;
     uint64_t peak_in_flight = 0;
     uint64_t small_size = UINT64_MAX;  // the size at which its calls would count as small ones
-    bool loaded = false;               // calls may have delayed each other
+    bool abandoned = false;
+    bool loaded = false;  // calls may have delayed each other
   };
 
   // The size and the delay before the window was at least halved.
@@ -90,11 +95,12 @@ class Window {
   };
   static constexpr uint64_t kDrainSize = 8;
 
-  uint64_t allowed_latency_us() const { return round_trip_us_ + allowed_us(); }
+  uint64_t link_allowance_us() const;
   void begin_period(uint64_t in_flight, uint64_t now_us);
   void end_call();
   void end_drain();
   void end_round();
+  void update_base();
   void shrink();
   void grow();
   void next_round();

@@ -18,7 +18,7 @@ class FairQueueTest : public ::testing::Test {
   Call& call(const std::string& client, Demand demand = kList, uint64_t deadline_us = UINT64_MAX) {
     Call& added = calls_.emplace_back();
     added.client = client;
-    queue_.enter(added, demand, client, deadline_us, now_us_);
+    queue_.enter(added, demand, added.client, deadline_us, now_us_);
     return added;
   }
   // Takes the window's four places and the two spare ones.
@@ -87,6 +87,34 @@ TEST_F(FairQueueTest, ACallThatCannotMeetItsDeadlineIsNotSent) {
   EXPECT_TRUE(late.waiting());
 }
 
+TEST_F(FairQueueTest, TheNewestCallGoesFirstOnceOthersGiveUp) {
+  fill();
+  call("impatient", kList, 900'000);
+  const Call& older = call("impatient", kList, 1'000'000);
+  now_us_ = 800'000;
+  const Call& newest = call("impatient", kList, 1'800'000);
+  end(6, Ending::kOther);
+  end(0, Ending::kOther);
+  EXPECT_EQ(released(), "i");
+  EXPECT_TRUE(older.waiting());
+  EXPECT_FALSE(newest.waiting());
+}
+
+TEST_F(FairQueueTest, OnlyAFewCallsOfLightClientsExceedALimit) {
+  constexpr size_t kLimit = 64;
+  const Demand put = {Kind::kWrite, 1, 1};
+  for (size_t i = 0; i < kLimit; ++i) call("heavy", put);
+  EXPECT_FALSE(queue_.may_exceed(call("heavy", {Kind::kRead, 2, 1}), kLimit));
+  for (const char* client : {"a", "b", "b", "c"}) {
+    EXPECT_TRUE(queue_.may_exceed(call(client, put), kLimit));
+  }
+  EXPECT_FALSE(queue_.may_exceed(call("d", put), kLimit));
+  EXPECT_TRUE(queue_.may_exceed(call("e", {Kind::kWrite, 2, 1}), kLimit));
+  end(kLimit + 1, Ending::kAnswered);
+  EXPECT_FALSE(queue_.may_exceed(call("e", put), 1));
+  EXPECT_TRUE(queue_.may_exceed(call("f", put), 1));
+}
+
 TEST_F(FairQueueTest, SilentCallsLoseTheirPlacesButTransfersDoNot) {
   fill();
   for (int i = 0; i < 5; ++i) call("heavy");
@@ -94,9 +122,20 @@ TEST_F(FairQueueTest, SilentCallsLoseTheirPlacesButTransfersDoNot) {
   FairQueue::on_progress(calls_[0], now_us_);
   EXPECT_EQ(released(), "");
   now_us_ = 1'100'000;
-  EXPECT_EQ(released(), "");  // it drains first
+  EXPECT_EQ(released(), "hhh");
   end(0, Ending::kOther);
-  EXPECT_NE(released(), "");
+  EXPECT_EQ(released(), "h");
+}
+
+TEST_F(FairQueueTest, TheFirstBurstOfLargeWritesGrowsWithTheDistance) {
+  const auto burst = [this](size_t space) {
+    size_t sent = 0;
+    while (!call("a", {Kind::kWrite, space, 16}).waiting()) ++sent;
+    return sent - 2;  // the spare places
+  };
+  EXPECT_EQ(burst(1), 32U);
+  queue_.set_round_trip(30'000);
+  EXPECT_EQ(burst(2), 128U);
 }
 
 TEST_F(FairQueueTest, ANewLeaderGetsAFullWindow) {

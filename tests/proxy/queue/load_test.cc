@@ -63,7 +63,9 @@ TEST(QueueUnderLoad, ALightClientOfTheSameKeysDoesNotWaitInTheProxy) {
 TEST(QueueUnderLoad, ClientsWithDeadlinesAndRetriesGetTheMembersCapacity) {
   constexpr uint64_t kCostUs = kSecond / 240;
   for (const uint64_t factor : {3, 10}) {
-    for (const size_t connections : {1, 500}) {
+    for (const auto& [connections, hides_timeout] :
+         {std::pair(1U, false), std::pair(500U, false), std::pair(1U, true),
+          std::pair(100'000U, true)}) {
       SCOPED_TRACE(::testing::Message()
                    << factor << " times the capacity on " << connections << " connections");
       Simulation simulation;
@@ -72,16 +74,35 @@ TEST(QueueUnderLoad, ClientsWithDeadlinesAndRetriesGetTheMembersCapacity) {
                                                     .interval_us = kCostUs / factor,
                                                     .connections = connections,
                                                     .timeout_us = kSecond,
+                                                    .hides_timeout = hides_timeout,
                                                     .retries = 2,
                                                     .until_us = 8 * kSecond});
+      const Application& patient =
+          simulation.add({.demand = kLargePut, .cost_us = 102, .concurrency = 1});
       Application later = bystander(kLargePut);
       later.from_us = 9 * kSecond;
       const Application& other = simulation.add(later);
       simulation.run(11 * kSecond);
       EXPECT_GE(neighbor.successes_in(0, 8 * kSecond), 8 * 240 * 9 / 10);
+      EXPECT_LE(patient.latency_us(1), 3 * kSecond);
       EXPECT_EQ(other.failures, 0U);
       EXPECT_LE(other.latency_us(1), 100 * kMs);
     }
+  }
+}
+
+TEST(QueueUnderLoad, AClientThatGivesUpAtOnceBuildsNoBacklog) {
+  for (const size_t concurrency : {1, 100}) {
+    Simulation simulation;
+    simulation.add({.demand = kList,
+                    .cost_us = 20 * kMs,
+                    .concurrency = concurrency,
+                    .connections = concurrency,
+                    .timeout_us = 2 * kMs});
+    const Application& other = simulation.add(bystander());
+    simulation.run(10 * kSecond);
+    EXPECT_EQ(other.failures, 0U);
+    EXPECT_LE(other.latency_us(1), 250 * kMs);
   }
 }
 

@@ -30,6 +30,7 @@ struct Application {
   size_t connections = 1;
   size_t proxies = 1;  // 0: it connects directly
   uint64_t timeout_us = kNever;
+  bool hides_timeout = false;  // as a REST client does
   int retries = 0;
   uint64_t from_us = 0;
   uint64_t until_us = kNever;
@@ -97,6 +98,7 @@ class Simulation {
     FairQueue* proxy = nullptr;
     uint64_t began_us = 0;
     size_t connection = 0;
+    std::string client;
     int retries = 0;
     bool ended = false;
   };
@@ -137,10 +139,10 @@ class Simulation {
     if (deadline_us != kNever) at(deadline_us, [this, &call] { end(call, Ending::kAbandoned); });
     if (application.proxies == 0) return send(call);
     call.proxy = &proxies_[connection % application.proxies];
-    const std::string client = std::to_string(application.cost_us) + ":" +
-                               std::to_string(application.interval_us) + ":" +
-                               std::to_string(connection);
-    if (call.proxy->enter(call, application.demand, client, deadline_us, now_us_)) send(call);
+    call.client = std::to_string(application.cost_us) + ":" +
+                  std::to_string(application.interval_us) + ":" + std::to_string(connection);
+    const uint64_t known_us = application.hides_timeout ? kNever : deadline_us;
+    if (call.proxy->enter(call, application.demand, call.client, known_us, now_us_)) send(call);
   }
 
   void send(Call& call) {
