@@ -178,7 +178,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   const bool served = row != nullptr && (!entrance.admin || row->options.metrics_port);
   // Who watches over the proxy is not refused: the plain paths are not counted.
   if (process_.client_limits && (grpc || (served && row->options.rate_limited)) &&
-      !process_.client_limits->admit_request(stream.peer(), loop_.now_us())) {
+      !process_.client_limits->admit_request(stream.peer(), web::path_of(head), loop_.now_us())) {
     return refuse_in_excess(stream);
   }
   // Browsers do not speak HTTP/2 without TLS, but a page can make a gRPC call over HTTP/1.1.

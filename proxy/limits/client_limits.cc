@@ -8,7 +8,14 @@
 namespace gatehouse::limits {
 namespace {
 
-constexpr uint64_t kSecondNs = 1'000'000'000;
+bool is_exempt(std::string_view path) {
+  return path == "/etcdserverpb.Lease/LeaseKeepAlive" ||
+         path.starts_with("/grpc.health.v1.Health/") ||
+         (path.starts_with("/v3") && path.ends_with("/lease/keepalive"));
+}
+
+// The paths of the v2 API contain keys.
+std::string_view method_of(std::string_view path) { return path.starts_with("/v2") ? "/v2" : path; }
 
 }  // namespace
 
@@ -50,25 +57,23 @@ void ClientLimits::ended(const env::PeerInfo& peer) {
   if (forgettable(found->second)) clients_.erase(found);
 }
 
-bool ClientLimits::admit_request(const env::PeerInfo& peer, uint64_t now_us) {
-  if (options_.max_requests_per_second == 0) return true;
+bool ClientLimits::admit_request(const env::PeerInfo& peer, std::string_view path,
+                                 uint64_t now_us) {
+  if (options_.max_requests_per_second == 0 || is_exempt(path)) return true;
   const std::string address(peer.ip());
   if (address.empty()) return true;
   const MutexLock lock(mutex_);
   const auto found = clients_.find(address);
   CHECK(found != clients_.end());
   Client& client = found->second;
-  const uint64_t now_ns = now_us * 1000;
-  latest_ns_ = std::max(latest_ns_, now_ns);
-  const uint64_t interval_ns = kSecondNs / options_.max_requests_per_second;
-  const uint64_t due_ns = std::max(client.due_ns, now_ns);
-  if (due_ns + interval_ns > now_ns + kSecondNs) {
-    requests_refused_.add();
-    tell(client, address, "too many requests of one client; refusing them");
-    return false;
+  latest_us_ = std::max(latest_us_, now_us);
+  if (client.rate.admit({peer.address, method_of(path)}, options_.max_requests_per_second,
+                        now_us)) {
+    return true;
   }
-  client.due_ns = due_ns + interval_ns;
-  return true;
+  requests_refused_.add();
+  tell(client, address, "too many requests of one client; refusing them");
+  return false;
 }
 
 void ClientLimits::tell(Client& client, std::string_view address, std::string_view what) {

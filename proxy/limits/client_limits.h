@@ -15,12 +15,13 @@
 #include "common/httpio/admission.h"
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
+#include "proxy/limits/rate_limit.h"
 
 namespace gatehouse::limits {
 
 struct Options {
   uint32_t max_connections = 0;          // 0: any number
-  uint32_t max_requests_per_second = 0;  // 0: any number; a second's worth may come at once
+  uint32_t max_requests_per_second = 0;  // 0: any number; see RateLimit
   bool any() const { return max_connections > 0 || max_requests_per_second > 0; }
 };
 
@@ -32,9 +33,9 @@ class ClientLimits final : public httpio::Admission {
   bool admit(const env::PeerInfo& peer) override;
   void ended(const env::PeerInfo& peer) override;
 
-  // One more request on a connection that was admitted; a stream is one. `now_us`:
-  // Executor::now_us().
-  bool admit_request(const env::PeerInfo& peer, uint64_t now_us);
+  // One more request on a connection that was admitted; a stream is one. `path` is that of gRPC or
+  // HTTP. Lease renewals and health checks always pass. `now_us` is Executor::now_us().
+  bool admit_request(const env::PeerInfo& peer, std::string_view path, uint64_t now_us);
 
  private:
   // Clients without connections are forgotten once their rate is back to nothing, at the latest when
@@ -43,14 +44,12 @@ class ClientLimits final : public httpio::Admission {
 
   struct Client {
     uint32_t connections = 0;
-    // When all requests so far would have come at the allowed rate: the generic cell rate algorithm
-    // (ITU-T I.371, annex A).
-    uint64_t due_ns = 0;
+    RateLimit rate;
     bool told = false;  // the log has it
   };
 
   bool forgettable(const Client& client) const REQUIRES(mutex_) {
-    return client.connections == 0 && client.due_ns <= latest_ns_;
+    return client.connections == 0 && client.rate.at_rest(latest_us_);
   }
   void tell(Client& client, std::string_view address, std::string_view what);
 
@@ -60,7 +59,7 @@ class ClientLimits final : public httpio::Admission {
   const metrics::Counter requests_refused_;
   Mutex mutex_;
   uint64_t admitted_ GUARDED_BY(mutex_) = 0;
-  uint64_t latest_ns_ GUARDED_BY(mutex_) = 0;  // of the newest request
+  uint64_t latest_us_ GUARDED_BY(mutex_) = 0;  // of the newest request
   std::unordered_map<std::string, Client> clients_
       GUARDED_BY(mutex_);  // by address, without the port
 };

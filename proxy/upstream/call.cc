@@ -84,6 +84,7 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
   urgent_ = for_leader_;
   const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
   if (!exempt && rpc::find(options_.metadata, usage::kForwardedFor)) turn_ = Turn::kAwaitsRequest;
+  kind_.unlimited = turn_ == Turn::kTaken;
   if (!hold()) dispatch();
 }
 
@@ -137,10 +138,20 @@ void Call::on_hold_timer() {
 void Call::dispatch() {
   held_.reset();
   if (turn_ == Turn::kAwaitsRequest || (turn_ == Turn::kNeeded && !enter_queue())) return;
-  const Result<Endpoint*> first = upstream_.pick_first(kind_, for_leader_);
+  const Result<Endpoint*> first = pick_first();
   if (!first.ok()) return refuse(first.status());
   start_attempt(**first);
   if (sent_bytes_ > kMaxReplayBytes) answered();
+}
+
+Result<Endpoint*> Call::pick_first() {
+  Result<Endpoint*> first = upstream_.pick_first(kind_, for_leader_);
+  if (first.ok() || first.status().code() != StatusCode::kResourceExhausted) return first;
+  // A call that has been held after an attempt has no place in the queue.
+  kind_.unlimited = !entered() || upstream_.queue_.may_exceed(*this, upstream_.options_.max_calls);
+  if (kind_.unlimited) return upstream_.pick_first(kind_, for_leader_);
+  upstream_.metrics_.requests_refused.add();
+  return first;
 }
 
 void Call::refuse(Status why) {

@@ -106,6 +106,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   // Fails the call in the next turn.
   void refuse(Status why);
   void dispatch();
+  Result<Endpoint*> pick_first();
   // Returns false if the call may not be sent yet.
   bool enter_queue();
   void on_request_known();
@@ -126,7 +127,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
 
   Upstream& upstream_;
   const std::string_view path_;
-  const CallKind kind_;
+  CallKind kind_;
   const etcd::Rpc* const rpc_;  // null for a method that etcd does not have
   const bool for_leader_;
   const bool changes_;  // a write, Lock or Campaign

@@ -48,6 +48,8 @@ class CallQueue final : private env::TurnEndHook {
   // Returns true if the call may be sent now. Either way, end() must follow.
   bool enter(Entry& entry, const queue::Demand& demand, std::string_view client,
              std::optional<uint64_t> deadline_ms);
+  // See FairQueue::may_exceed().
+  bool may_exceed(Entry& entry, size_t limit) { return queue_.may_exceed(entry, limit); }
   void on_progress(Entry& entry) { queue::FairQueue::on_progress(entry, now_us()); }
   // Does nothing if the call has not entered, or has ended.
   void end(Entry& entry, queue::Ending ending, size_t response_bytes);

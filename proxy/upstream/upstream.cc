@@ -129,11 +129,10 @@ Result<Endpoint*> Upstream::pick_first(CallKind kind, bool for_leader) {
   }
   if (first != nullptr) return first;
   const bool any_full = std::ranges::any_of(endpoints_, [](const auto& e) { return e->full(); });
-  if (kind.max_connection != kAnyConnection || options_.max_calls == 0 ||
+  if (kind.max_connection != kAnyConnection || options_.max_calls == 0 || kind.unlimited ||
       (!any_full && all_have_wrong_data())) {
     return unavailable("gatehouse-proxy: no verified connection to a member is available");
   }
-  metrics_.requests_refused.add();
   return resource_exhausted("gatehouse-proxy: too many requests: every member has the " +
                             std::to_string(options_.max_calls) +
                             " under way that --max-requests-per-member allows");
@@ -334,7 +333,7 @@ Endpoint* Upstream::pick(CallKind kind, bool for_leader,
       candidates_.clear();
     }
     // Worse ones do not get what it has no room for: they would fail it.
-    if (!stream && endpoint.full()) continue;
+    if (!stream && !kind.unlimited && endpoint.full()) continue;
     candidates_.push_back(endpoint.load(i));
     if (!for_leader || rank != Rank::kServing || !endpoint.leads()) continue;
     // A deposed leader may not know yet.

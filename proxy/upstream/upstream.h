@@ -67,6 +67,7 @@ struct CallKind {
   // Unavailable if none of them is left.
   uint64_t max_connection = kAnyConnection;
   bool part_of_lock = false;  // it stays with its member, like a forwarded Lock call
+  bool unlimited = false;     // Options::max_calls does not apply; Call decides this
 };
 
 struct Options {
@@ -114,8 +115,8 @@ class Upstream final : private env::TurnEndHook {
            log::Logger logger, const Metrics& metrics);
   ~Upstream();  // no call may be under way; not within a callback of one
 
-  // As rpc::CallTarget, with what is known about the method. `path` must outlive the call. Ends
-  // with ResourceExhausted when all members that serve have as many calls as they may. With
+  // As rpc::CallTarget, with what is known about the method. `path` must outlive the call. A heavy
+  // client's call ends with ResourceExhausted when all members have as many calls as they may. With
   // CallOptions::wait_for_ready, it waits during an outage.
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, CallKind kind,
                                          rpc::CallOptions options, rpc::ClientHandler& handler);

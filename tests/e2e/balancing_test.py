@@ -143,7 +143,7 @@ class Balancing(Case):
         client.put("k", "v")
         for front in self.fronts:
             front.open.clear()
-        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
             held = [pool.submit(client.value, "k") for _ in range(6)]
             wait_for(lambda: [self.seen(proxy, front)["calls"] for front in self.fronts] == [2, 2, 2], "two calls at each")
             with self.assertRaises(grpc.RpcError) as refused:
@@ -151,8 +151,11 @@ class Balancing(Case):
             self.assertEqual(refused.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
             self.assertIn("--max-requests-per-member", refused.exception.details())
             self.assertEqual(total(support.metrics(proxy.port), "gatehouse_proxy_upstream_requests_refused_total"), 1)
+            others = [pool.submit(support.put, proxy.port, "other", "v"), pool.submit(cluster.http_get, proxy.port, "/health")]
+            wait_for(lambda: sum(self.seen(proxy, front)["calls"] for front in self.fronts) == 8, "a light client and a health check")
             for front in self.fronts:
                 front.open.set()
+            self.assertEqual([answer.result()[0] for answer in others], [200, 200])
             self.assertEqual([answer.result() for answer in held], [b"v"] * 6)
         self.assertEqual(client.value("k"), b"v")
 

@@ -62,11 +62,9 @@ void PrefixSet::list() {
   continue_listing();
 }
 
-// The first readable prefix determines the revision. The rest are read in parallel, unless that
-// could exceed --max-requests-per-member.
+// The first readable prefix determines the revision. The rest are read in parallel.
 void PrefixSet::continue_listing() {
-  const bool serial = revision_ == 0 || upstream_.options().max_calls != 0;
-  while (unlisted_ != copies_.end() && pending_reads_ < (serial ? 1 : kMaxParallelReads)) {
+  while (unlisted_ != copies_.end() && pending_reads_ < (revision_ == 0 ? 1 : kMaxParallelReads)) {
     const client::Pager pager({unlisted_->first, prefix_end(unlisted_->first)}, revision_);
     read_page(std::make_shared<Listing>(Listing{unlisted_++, pager}));
   }

@@ -173,36 +173,38 @@ TEST(Balancing, APreferredMemberGetsAllButWhatTheLeaderCarriesOut) {
   EXPECT_EQ(cluster.ranges["m2:1"], 60);
 }
 
-TEST(Balancing, CallsBeyondTheLimitAreRefusedAtOnce) {
+TEST(Balancing, AHeavyClientsCallsBeyondTheLimitAreRefusedAtOnce) {
   Options options;
   options.max_calls = 2;
   Cluster cluster(Balancer::kLeastRequest, kMembers, options);
   std::array<Recorder, 6> calls;
-  for (Recorder& call : calls) cluster.unary(call, kRead, answering_after(1'000));
-  for (const std::string& member : kMembers) EXPECT_EQ(cluster.started(member), 2) << member;
+  for (Recorder& call : calls) cluster.begin_put(call, "heavy");
 
   Recorder refused;
-  cluster.begin(refused, kRead, "/test.Echo/Unary");
-  EXPECT_FALSE(refused.finished()) << "not within the call that begins it";
-  refused.call->send("hello");
-  refused.call->half_close();
-  cluster.rig.sim.run_until_idle();
+  cluster.begin_put(refused, "heavy");
   EXPECT_EQ(refused.status(),
             "ResourceExhausted: gatehouse-proxy: too many requests: every member has the 2 under "
             "way that --max-requests-per-member allows");
   EXPECT_EQ(refused.result->executed, rpc::Executed::kNo);
-  EXPECT_EQ(cluster.metrics.requests_refused.value(), 1u);
 
+  Recorder light;
+  cluster.begin_put(light, "light");
+  light.call->half_close();
+  EXPECT_EQ(cluster.range_once(), StatusCode::kOk) << "the proxy's own calls pass";
+  EXPECT_EQ(light.status(), "OK");
   Recorder watch;
   cluster.begin(watch, kStream, "/test.Echo/Chat");
   watch.call->send("x");
   cluster.rig.sim.run_until_idle();
   EXPECT_EQ(watch.messages.size(), 1u) << "a watch is no call";
+
   calls[0].call.reset();
-  EXPECT_EQ(cluster.call_once(kRead), StatusCode::kOk) << "one that is given up makes room";
-  cluster.rig.sim.advance(1'000);
-  for (size_t i = 1; i < calls.size(); ++i) EXPECT_EQ(calls[i].status(), "OK");
-  EXPECT_EQ(cluster.call_once(kRead), StatusCode::kOk);
+  cluster.begin_put(calls[0], "heavy");  // one that is given up makes room
+  for (Recorder& call : calls) call.call->half_close();
+  cluster.rig.sim.run_until_idle();
+  for (const Recorder& call : calls) EXPECT_EQ(call.status(), "OK");
+  for (const std::string& member : kMembers) EXPECT_GE(cluster.puts[member], 2) << member;
+  EXPECT_EQ(cluster.metrics.requests_refused.value(), 1u);
 }
 
 }  // namespace

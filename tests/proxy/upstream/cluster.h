@@ -12,6 +12,7 @@
 #include "common/metrics/metrics.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
+#include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
 #include "proxy/upstream/upstream.h"
 #include "tests/common/rpc/rig.h"
@@ -122,6 +123,14 @@ struct Cluster {
     begin(recorder, kind, "/test.Echo/Unary", std::move(options));
     recorder.call->send("hello");
     recorder.call->half_close();
+    rig.sim.run_until_idle();
+  }
+
+  // The member answers it after half_close().
+  void begin_put(Recorder& recorder, std::string_view client) {
+    begin(recorder, kWrite, "/etcdserverpb.KV/Put",
+          {.metadata = usage::forwarded_metadata({}, client)});
+    recorder.call->send("");
     rig.sim.run_until_idle();
   }
 

@@ -141,13 +141,14 @@ TEST_F(Loops, ShareTheLimitOfCalls) {
   start();
   std::array<Recorder, 4> calls;
   for (size_t i = 0; i < calls.size(); ++i) {
-    swap_in(i);
-    cluster_.unary(calls.at(i), kRead, answering_after(1000));
-    swap_in(i);
+    swap_in(i % 3);
+    cluster_.begin_put(calls.at(i), "client");
+    swap_in(i % 3);
   }
-  for (const std::string& member : kMembers) EXPECT_EQ(cluster_.started(member), 1);
   EXPECT_EQ(calls.back().code(), StatusCode::kResourceExhausted);
-  cluster_.rig.sim.advance(1000);
+  for (Recorder& call : calls) call.call->half_close();
+  cluster_.rig.sim.run_until_idle();
+  for (const std::string& member : kMembers) EXPECT_EQ(cluster_.puts[member], 1);
   EXPECT_EQ(loops_that_serve(), loops_.size());
 }
 
