@@ -190,9 +190,7 @@ class Group {
   void place(Ticket& ticket, uint64_t now_us) {
     const bool large = (ticket.kind_ == Kind::kWrite && ticket.weight_ > Window::kMinSize) ||
                        response_weight_ > Window::kMinSize;
-    // A write must not overtake one that its client has given up on, which may be in a socket.
-    const bool must_follow = ticket.kind_ == Kind::kWrite && !abandoned_.empty();
-    ticket.bulk_ = large || must_follow || (!ticket.spare_ && in_flight_ > Window::kMinSize);
+    ticket.bulk_ = large || (!ticket.spare_ && in_flight_ > Window::kMinSize);
     ticket.state_ = Ticket::State::kPlaced;
     ticket.sent_us_ = ticket.active_us_ = now_us;
     ticket.sequence_ = ++last_sequence_;

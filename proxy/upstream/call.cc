@@ -140,6 +140,7 @@ void Call::dispatch() {
   if (turn_ == Turn::kAwaitsRequest || (turn_ == Turn::kNeeded && !enter_queue())) return;
   const Result<Endpoint*> first = pick_first();
   if (!first.ok()) return refuse(first.status());
+  if ((*first)->must_await_probe(*this)) return await_probe(**first);
   start_attempt(**first);
   if (sent_bytes_ > kMaxReplayBytes) answered();
 }
@@ -152,6 +153,22 @@ Result<Endpoint*> Call::pick_first() {
   if (kind_.unlimited) return upstream_.pick_first(kind_, for_leader_);
   upstream_.metrics_.requests_refused.add();
   return first;
+}
+
+void Call::await_probe(Endpoint& endpoint) {
+  const uint64_t now_ms = upstream_.executor().now_ms();
+  const uint64_t deadline_ms = options_.deadline_ms.value_or(UINT64_MAX);
+  if (deadline_ms <= now_ms) {
+    return refuse(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
+  }
+  endpoint.probe_soon();
+  // The end of the probe wakes the call earlier.
+  held_ = std::make_unique<Held>(*this);
+  held_->timer.arm(std::min(deadline_ms - now_ms, LagMonitor::kRoundMs));
+}
+
+std::string_view Call::client() const {
+  return rpc::find(options_.metadata, usage::kForwardedFor).value_or("");
 }
 
 void Call::refuse(Status why) {
@@ -203,7 +220,7 @@ void Call::start_attempt(Endpoint& endpoint) {
   const HistoryChoice& choice = upstream_.list_.choice();
   const uint64_t expected = reported.current() ? choice.id() : choice.expected_id();
   rpc::CallTarget& target =
-      endpoint.connection().target({.lasting = kind_.stream, .urgent = urgent_});
+      endpoint.connection().target({.lasting = kind_.stream, .urgent = on_bypass_});
   if (expected == 0 || (reported.current() && reported.id() == expected)) {
     attempt_ = target.start(path_, options_, *this);
   } else {

@@ -109,6 +109,10 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   Result<Endpoint*> pick_first();
   // Returns false if the call may not be sent yet.
   bool enter_queue();
+  // Holds a write until it cannot overtake an earlier one; see Endpoint::must_await_probe().
+  void await_probe(Endpoint& endpoint);
+  // The address of the client's connection. Empty for the proxy's own calls.
+  std::string_view client() const;
   void on_request_known();
   void leave_queue(queue::Ending ending) { upstream_.queue_.end(*this, ending, response_bytes_); }
   void on_response_bytes(size_t bytes, bool more);
@@ -147,6 +151,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   bool urgent_ = false;  // it uses the endpoint's bypass if there is one
   bool waited_ = false;  // for its turn
   size_t response_bytes_ = 0;
+  bool on_bypass_ = false;       // of the attempt
   uint64_t pause_began_us_ = 0;  // while the client has not asked for more of the response
   uint64_t paused_us_ = 0;
   size_t slot_ = 0;  // in the endpoint's list

@@ -32,6 +32,7 @@
 #include "common/log/log.h"
 #include "common/rpc/client.h"
 #include "common/rpc/subchannel.h"
+#include "proxy/upstream/abandoned_writes.h"
 #include "proxy/upstream/answer_time.h"
 #include "proxy/upstream/endpoint_dialer.h"
 #include "proxy/upstream/endpoint_list.h"
@@ -163,6 +164,12 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // They may be on an earlier connection than the one that history() describes.
   void end_established_streams();
 
+  // A write must not overtake one that its client has given up on. After one on the first
+  // connection it does not use the bypass. After one on the bypass, it can use the first connection
+  // only once a probe has been answered.
+  bool may_bypass(const Call& call) const;
+  bool must_await_probe(const Call& call) const;
+
   void on_call_started(Call& call);
   // `result` is null if the client has canceled the call. Returns true if so many calls have failed
   // that the endpoint should be ejected.
@@ -277,6 +284,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   AnswerTime answer_time_;
   uint64_t crowded_ms_ = 0;  // when a call that had waited for its turn was last answered
   std::optional<uint64_t> abandoned_ms_;  // when a write ended that may still be in the socket
+  AbandonedWrites abandoned_on_first_;
+  AbandonedWrites abandoned_on_bypass_;
 };
 
 }  // namespace gatehouse::upstream

@@ -18,7 +18,18 @@ Load Endpoint::load(size_t index) const {
           .since_ms = recovered ? health_.recovered_ms : since_ms_};
 }
 
+bool Endpoint::may_bypass(const Call& call) const {
+  if (!call.urgent_ || !connection_.has_bypass()) return false;
+  return !call.changes_ || abandoned_on_first_.empty() || !abandoned_on_first_.has(call.client());
+}
+
+bool Endpoint::must_await_probe(const Call& call) const {
+  if (!call.changes_ || abandoned_on_bypass_.empty() || !connected()) return false;
+  return abandoned_on_bypass_.has(call.client()) && !may_bypass(call);
+}
+
 void Endpoint::on_call_started(Call& call) {
+  call.on_bypass_ = may_bypass(call);
   call.slot_ = in_flight_.size();
   call.term_ = term();
   in_flight_.push_back(&call);
@@ -35,8 +46,12 @@ bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
   const CallKind kind = call.kind_;
   --(kind.stream ? streams_ : calls_);
   if (!kind.stream && all_calls_) all_calls_->fetch_sub(1, std::memory_order_relaxed);
+  AbandonedWrites& abandoned = call.on_bypass_ ? abandoned_on_bypass_ : abandoned_on_first_;
   if (call.changes_ && (result == nullptr || result->executed == rpc::Executed::kMaybe)) {
     abandoned_ms_ = executor_.now_ms();
+    abandoned.add(call.client(), executor_.now_us());
+  } else if (result != nullptr && result->executed == rpc::Executed::kYes) {
+    abandoned.on_answer(call.started_us_);
   }
   if (result == nullptr) {
     metrics_.on_given_up();

@@ -128,6 +128,7 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
     return std::nullopt;
   }
   probe_ended_ms_ = executor_.now_ms();
+  if (executed == rpc::Executed::kYes) abandoned_on_bypass_.on_answer(probed_us_);
   if (executed == rpc::Executed::kYes && !is_unavailable) {
     on_response();
     if (abandoned_ms_ < probed_ms_) abandoned_ms_.reset();
@@ -199,6 +200,9 @@ void Endpoint::close_idle_bypass() {
   const bool idle =
       executor_.now_ms() >= std::max(crowded_ms_, connection_.bulk_received_ms()) + kBypassIdleMs;
   if (!idle || !connection_.has_bypass()) return;
+  // Only a probe on the bypass can show that its writes have arrived.
+  const auto writes_on_bypass = [](const Call* call) { return call->on_bypass_ && call->changes_; };
+  if (!abandoned_on_bypass_.empty() || std::ranges::any_of(in_flight_, writes_on_bypass)) return;
   connection_.close_bypass();
   move_keep_alives();
 }

@@ -10,6 +10,7 @@
 //   ... --histories                           only incidents about forces, copies and wrong volumes
 //   ... --hosts                               only faults of hosts whose services have keep-if-lost
 //   ... --watches                             only seeds with several watchers per stream
+//   ... --neighbors                           only seeds in which a heavy client floods a proxy
 //   ... --known-faults NAME                   an expected failure, or `all`: some seed must show it
 //
 // Exit codes: 0 all is well; 2 usage; 3 crash (a CHECK, a signal); 4 a progress check failed;
@@ -50,6 +51,7 @@ struct Arguments {
   bool histories = false;
   bool hosts = false;
   bool watches = false;
+  bool neighbors = false;
   std::string_view known_faults;
 };
 
@@ -87,6 +89,8 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.hosts = true;
     } else if (flag == "--watches") {
       out.watches = true;
+    } else if (flag == "--neighbors") {
+      out.neighbors = true;
     } else if (value == nullptr) {  // NOLINT(bugprone-branch-clone): the rest need a value
       return std::nullopt;
     } else if (flag == "--known-faults") {
@@ -196,6 +200,7 @@ int run(const Arguments& arguments) {
     options.histories = arguments.histories;
     options.hosts = arguments.hosts;
     options.watches = arguments.watches;
+    options.neighbors = arguments.neighbors;
     options.print = arguments.verbose;
     if (arguments.verbose) options.logger = stderr_logger();
     const Life life = simulate(options);
@@ -227,18 +232,22 @@ int run(const Arguments& arguments) {
   }
   print_summary(sum, seeds, seconds());
   print_coverage(sum);
+  if (const std::optional<std::string> missing = system_sim::missing_coverage(sum)) {
+    std::printf("%s\n", missing->c_str());
+    if (exit_code == kWell) exit_code = kLiveness;
+  }
   return exit_code;
 }
 
 int main(int argc, char** argv) {
   const std::optional<Arguments> arguments = parse(argc, argv);
   if (!arguments) {
-    std::fprintf(
-        stderr,
-        "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-        "[--twice] [--keep-going] "
-        "[--raft | --autopilot | --histories | --hosts | --watches | --known-faults NAME]\n",
-        argv[0]);
+    std::fprintf(stderr,
+                 "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
+                 "[--twice] [--keep-going] "
+                 "[--raft | --autopilot | --histories | --hosts | --watches | --neighbors | "
+                 "--known-faults NAME]\n",
+                 argv[0]);
     return kUsage;
   }
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) std::signal(signal, on_crash);

@@ -145,12 +145,5 @@ TEST_F(FairQueueTest, ANewLeaderGetsAFullWindow) {
   EXPECT_EQ(released(), "hhhh");
 }
 
-TEST_F(FairQueueTest, AWriteFollowsAnAbandonedOneOnItsConnection) {
-  const Demand put = {Kind::kWrite, 1, 1};
-  EXPECT_FALSE(call("a", put).bulk());
-  end(0, Ending::kAbandoned);
-  EXPECT_TRUE(call("a", put).bulk());
-}
-
 }  // namespace
 }  // namespace gatehouse::queue

@@ -8,7 +8,7 @@ gatehouse_library(sim_system COLD
   SOURCES address_incidents.cc administration.cc backup_checks.cc deployment.cc known_faults.cc kv_clients.cc lease_clients.cc ledger.cc
           maintenance.cc mistakes.cc repairs.cc restraint.cc scenario.cc session.cc slow_reader.cc watch_client.cc
           backup_incidents.cc copies.cc forces.cc history_incidents.cc wrong_volumes.cc watch_contract.cc watch_streams.cc
-          host_incidents.cc host_observers.cc stalled_member.cc
+          host_incidents.cc host_observers.cc stalled_member.cc neighbor_clients.cc neighbors.cc write_audit.cc
   DEPS proto_etcd sim_member_host sim_proxy_host)
 
 # An object file precedes all libraries on the link line, and the first definition of a symbol wins.

@@ -43,7 +43,12 @@ class Kernel {
   Sockets& sockets() { return sockets_; }
   Scheduler& scheduler() { return scheduler_; }
 
-  void freeze(HostId host, bool frozen) { scheduler_.freeze(host, frozen); }
+  void freeze(HostId host, bool frozen) {
+    scheduler_.freeze(host, frozen);
+    if (!frozen) thawed_ms_[host] = now_ms();
+  }
+  // The host has been running since then, or is frozen again.
+  uint64_t thawed_ms(HostId host) { return thawed_ms_[host]; }
   // Cuts the host's process off from the network for good. Its owner must then make it end.
   void kill(HostId host);
   // For the scenario. With 0, it runs what is due without advancing time.
@@ -72,6 +77,7 @@ class Kernel {
 
   uint64_t wall_offset_ms_ = 1'700'000'000'000;
   std::map<HostId, uint64_t> ahead_ms_;
+  std::map<HostId, uint64_t> thawed_ms_;
   std::map<std::string, uint64_t> counts_;
   env::SeededEntropy entropy_;
   const bool verbose_;

@@ -169,6 +169,19 @@ bool ProxyHost::has_watched_mirror(const std::string& prefix) const {
   });
 }
 
+double ProxyHost::metric_sum(const std::string& name) const {
+  const std::string text = process_->node->registry().serialize();
+  const std::string start = '\n' + name;
+  CHECK_MSG(text.find(start) != std::string::npos, name);
+  double sum = 0;
+  for (size_t at = text.find(start); at != std::string::npos; at = text.find(start, at + 1)) {
+    const size_t end = text.find('\n', at + 1);
+    const size_t value = text.rfind(' ', end);
+    sum += std::stod(text.substr(value, end - value));
+  }
+  return sum;
+}
+
 void ProxyHost::declare(agent::Declared declared) {
   declared_ = std::move(declared);
   if (running()) process_->declare();

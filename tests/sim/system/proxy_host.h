@@ -55,6 +55,9 @@ class ProxyHost {
   // Whether a mirror that contains the prefix has watchers. The proxy must be running.
   bool has_watched_mirror(const std::string& prefix) const;
 
+  // The sum of a metric's series. The proxy must be running.
+  double metric_sum(const std::string& name) const;
+
   // Replaces the default service, now and in later processes.
   void declare(agent::Declared declared);
   // Declares the service with another port.

@@ -14,6 +14,7 @@
 #include "tests/sim/system/known_faults.h"
 #include "tests/sim/system/maintenance.h"
 #include "tests/sim/system/mistakes.h"
+#include "tests/sim/system/neighbors.h"
 #include "tests/sim/system/recovery_paths.h"
 #include "tests/sim/system/repairs.h"
 #include "tests/sim/system/watch_streams.h"
@@ -326,6 +327,16 @@ constexpr Incident kWatchIncidents[] = {
     {"storm", &Incidents::storm},
     {"rolling restart", &Incidents::attended<rolling_restart>},
 };
+constexpr Incident kNeighborIncidents[] = {
+    {"hung disk", &Incidents::hung_disk, kDiskFaultBounds},
+    {"slow disk", &Incidents::slow_disk, kDiskFaultBounds},
+    {"peer partition", &Incidents::peer_partition},
+    {"lost member", &Incidents::lost_member},
+    {"restore", &Incidents::restore},
+    {"storm", &Incidents::storm},
+    {"storm", &Incidents::storm},
+    {"rolling restart", &Incidents::attended<rolling_restart>},
+};
 constexpr Incident kAutopilotIncidents[] = {
     {"autopilot: data loss", &Incidents::unattended<&Repairs::data_loss>},
     {"autopilot: interrupted rejoin", &Incidents::unattended<&Repairs::interrupted_rejoin>},
@@ -386,26 +397,38 @@ sim::Life run_alone(World& world, const OwnIncident& incident) {
   return conclude(deployment, incident.name);
 }
 
+// Two thirds of the TTL must cover the time that a proxy takes to give up on a silent member.
+bool needs_long_leases(const Incident& incident) {
+  return incident.run == &Incidents::lost_member ||
+         incident.run == &Incidents::without_repair<&Incidents::lost_member> ||
+         incident.run == &Incidents::peer_partition;
+}
+
+// Includes the repair and the recovery. Adds the incident to the story.
+void go_through(Deployment& deployment, const Incident& incident, std::string& story) {
+  Kernel& kernel = deployment.world().kernel;
+  deployment.wait(kernel.between(0, 2000));
+  deployment.add_background_faults();
+  if (kernel.failure()) return;
+  kernel.note(incident.name);
+  story += std::string(", ") + incident.name;
+  kernel.count(std::string("incident/") + incident.name);
+  deployment.world().bounds = incident.bounds;
+  Incidents incidents(deployment, deployment.options().lease_ttl_s);
+  (incidents.*incident.run)();
+  if (kernel.one_in(2)) deployment.check_backup(/*recovered=*/false);
+  deployment.repair();
+  deployment.await_recovery();
+  deployment.check_backup(/*recovered=*/true);
+}
+
 sim::Life run_plan(World& world, const Deployment::Options& setup,
                    const std::vector<Incident>& plan) {
-  Kernel& kernel = world.kernel;
   Deployment deployment(world, setup);
-  Incidents incidents(deployment, setup.lease_ttl_s);
   std::string story = "start";
   deployment.await_recovery();
   for (const Incident& incident : plan) {
-    deployment.wait(kernel.between(0, 2000));
-    deployment.add_background_faults();
-    if (kernel.failure()) break;
-    kernel.note(incident.name);
-    story += std::string(", ") + incident.name;
-    kernel.count(std::string("incident/") + incident.name);
-    world.bounds = incident.bounds;
-    (incidents.*incident.run)();
-    if (kernel.one_in(2)) deployment.check_backup(/*recovered=*/false);
-    deployment.repair();
-    deployment.await_recovery();
-    deployment.check_backup(/*recovered=*/true);
+    if (!world.kernel.failure()) go_through(deployment, incident, story);
   }
   deployment.wait(500);
   deployment.compare_members();
@@ -425,12 +448,37 @@ sim::Life run_watch_streams(World& world) {
   return run_plan(world, setup, plan);
 }
 
+sim::Life run_neighbors(World& world) {
+  Kernel& kernel = world.kernel;
+  const Neighbor::Habits habits = Neighborhood::choose_habits(kernel);
+  Incident incident = kNeighborIncidents[kernel.entropy().below(std::size(kNeighborIncidents))];
+  const Deployment::Options setup{
+      .with_users = habits.load == Neighbor::Load::kLogins || kernel.one_in(8),
+      .lease_ttl_s = needs_long_leases(incident) ? 10 : 5,
+      .compaction = kernel.one_in(4)};
+  Deployment deployment(world, setup);
+  std::string story = "start";
+  deployment.await_recovery();
+  if (setup.with_users) go_through(deployment, kEnableAuth, story);
+  if (kernel.failure()) return conclude(deployment, story);
+
+  Neighborhood neighborhood(deployment, habits);
+  story += ", " + neighborhood.describe();
+  neighborhood.run_without_faults();
+  incident.bounds = neighborhood.widen(incident.bounds);
+  go_through(deployment, incident, story);
+  neighborhood.finish();
+  deployment.compare_members();
+  return conclude(deployment, story);
+}
+
 }  // namespace
 
 sim::Life run_scenario(const sim::LifeOptions& options) {
   World world(options.seed, options.print);
   Kernel& kernel = world.kernel;
   const bool any = !options.watches && !options.histories && !options.autopilot;
+  if (options.neighbors) return run_neighbors(world);
   if (options.hosts || (any && options.seed % 25 == 4)) {
     return run_alone(world, AddressIncident{"troubled hosts", troubled_hosts, {.members = 3}});
   }
@@ -447,6 +495,7 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
   if (!options.autopilot && options.seed % 25 == 13) {
     return run_alone(world, backup_incidents()[options.seed / 25 % backup_incidents().size()]);
   }
+  if (!options.autopilot && options.seed % 10 == 6) return run_neighbors(world);
 
   std::vector<Incident> plan;
   Deployment::Options setup{.with_users = kernel.one_in(6),
@@ -463,15 +512,14 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
   do {
     plan.push_back(choices[kernel.entropy().below(choices.size())]);
     if (plan.back().needs != nullptr) setup.*plan.back().needs = true;
-    // Two thirds of the TTL must cover the time that a proxy takes to give up on a silent member.
-    if (plan.back().run == &Incidents::lost_member ||
-        plan.back().run == &Incidents::without_repair<&Incidents::lost_member> ||
-        plan.back().run == &Incidents::peer_partition) {
-      setup.lease_ttl_s = 10;
-    }
+    if (needs_long_leases(plan.back())) setup.lease_ttl_s = 10;
   } while (plan.size() < 3 && kernel.one_in(8));
 
   return run_plan(world, setup, plan);
+}
+
+std::optional<std::string> missing_coverage(const sim::Life& sum) {
+  return Neighborhood::missing_coverage(sum.counts);
 }
 
 std::vector<ExpectedFailure> expected_failures() {

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -11,6 +13,8 @@
 namespace gatehouse::system_sim {
 
 sim::Life run_scenario(const sim::LifeOptions& options);
+// What a batch of seeds should have reached, but has not. `sum` adds up their lives.
+std::optional<std::string> missing_coverage(const sim::Life& sum);
 
 // A scenario of known_faults.h.
 struct ExpectedFailure {

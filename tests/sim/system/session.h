@@ -41,11 +41,14 @@ class Session {
   // Once authentication is enabled.
   bool may_read(std::string_view prefix) const;
 
-  // `done`: void(const Status&, const Response&).
+  // Valid until the call ends.
+  using CallId = std::list<std::unique_ptr<rpc::ClientCall>>::iterator;
+
+  // `done`: void(const Status&, const Response&). With kNever, the call has no deadline.
   template <typename Response, typename Request, typename Done>
-  void call(std::string_view path, const Request& request, uint64_t timeout_ms, Done done) {
+  CallId call(std::string_view path, const Request& request, uint64_t timeout_ms, Done done) {
     rpc::CallOptions with = options();
-    with.deadline_ms = world_.kernel.now_ms() + timeout_ms;
+    if (timeout_ms != kNever) with.deadline_ms = world_.kernel.now_ms() + timeout_ms;
     const auto slot = calls_.emplace(calls_.end());
     *slot = rpc::call_unary_typed<Response>(
         channel_, path, with, request,
@@ -56,7 +59,10 @@ class Session {
           if (!result.status.ok()) on_error(result.status.message());
           done(result.status, response);
         });
+    return slot;
   }
+  // Its `done` is not called.
+  void cancel(CallId call) { calls_.erase(call); }
 
   std::unique_ptr<rpc::ClientCall> open(std::string_view path, rpc::ClientHandler& handler) {
     return channel_.start(path, options(), handler);

@@ -35,7 +35,6 @@ class Sockets::Stream final : public env::ByteStream {
         local_(local),
         remote_(remote),
         timer_(executor, [this] { deliver(); }) {
-    set_peer_address(remote);
     sockets_.streams_.push_back(this);
   }
   ~Stream() override {
@@ -44,10 +43,15 @@ class Sockets::Stream final : public env::ByteStream {
     if (other_ != nullptr) other_->other_ = nullptr;
   }
 
-  void set_peer_address(HostId address) { peer_.address = ip_of(address) + ":1"; }
-  void connect(Stream& other) {
-    other_ = &other;
-    other.other_ = this;
+  void stall(uint64_t ms) { busy_us_ = std::max(busy_us_, (executor_.now_ms() + ms) * 1000); }
+  // `address` is the one that was dialed.
+  void connect(Stream& server, HostId address, uint16_t port) {
+    other_ = &server;
+    server.other_ = this;
+    connection_ = server.connection_ = ++sockets_.connections_;
+    peer_.address = ip_of(address) + ":" + std::to_string(port);
+    // A proxy tells its clients apart by their ports.
+    server.peer_.address = ip_of(local_) + ":" + std::to_string(1 + connection_ % UINT16_MAX);
   }
   bool joins(HostId local, HostId remote) const { return local_ == local && remote_ == remote; }
   void reset_if_on(HostId host) {
@@ -71,7 +75,11 @@ class Sockets::Stream final : public env::ByteStream {
   }
   void write(std::string_view bytes) override {
     if (other_ == nullptr) return receive(Kind::kReset, {});
-    if (!bytes.empty()) other_->receive(Kind::kBytes, bytes);
+    if (sockets_.tap_) sockets_.tap_({local_, remote_, connection_}, bytes);
+    const size_t most = sockets_.bytes_per_ms(local_, remote_) == 0 ? bytes.size() : kSegmentBytes;
+    for (size_t at = 0; at < bytes.size(); at += most) {
+      other_->receive(Kind::kBytes, bytes.substr(at, most));
+    }
   }
   size_t unsent() const override { return 0; }
   void pause_reading() override { paused_ = true; }
@@ -85,6 +93,9 @@ class Sockets::Stream final : public env::ByteStream {
   const env::PeerInfo& peer() const override { return peer_; }
 
  private:
+  // On a limited link, a large write arrives in parts of this size.
+  static constexpr size_t kSegmentBytes = size_t{16} << 10;
+
   enum class Kind : uint8_t { kBytes, kEnd, kReset };
   struct Segment {
     Kind kind;
@@ -95,7 +106,11 @@ class Sockets::Stream final : public env::ByteStream {
   void receive(Kind kind, std::string_view bytes) {
     if (reset_) return;
     reset_ = kind == Kind::kReset;
-    incoming_.push_back({kind, executor_.now_ms() + sockets_.delay_ms(), std::string(bytes)});
+    busy_us_ = std::max(busy_us_, executor_.now_ms() * 1000);
+    if (const uint64_t rate = sockets_.bytes_per_ms(local_, remote_)) {
+      busy_us_ += bytes.size() * 1000 / rate;
+    }
+    incoming_.push_back({kind, busy_us_ / 1000 + sockets_.delay_ms(), std::string(bytes)});
     schedule();
   }
 
@@ -120,12 +135,14 @@ class Sockets::Stream final : public env::ByteStream {
   env::Executor& executor_;
   const HostId local_;
   const HostId remote_;
+  uint64_t connection_ = 0;
   env::PeerInfo peer_;
   Stream* other_ = nullptr;
   Sink* sink_ = nullptr;
   bool paused_ = false;
   bool finished_ = false;
   bool reset_ = false;
+  uint64_t busy_us_ = 0;  // until then, the link carries earlier bytes to this end
   std::deque<Segment> incoming_;
   env::Timer timer_;
 };
@@ -195,8 +212,7 @@ class Sockets::Dial final : public net::Dial {
     env::Executor& remote = *port->second->workers[worker];
     auto client = std::make_unique<Stream>(sockets_, executor_, from_, to_.first);
     auto server = std::make_unique<Stream>(sockets_, remote, to_.first, from_);
-    client->set_peer_address(address_);
-    client->connect(*server);
+    client->connect(*server, address_, to_.second);
     port->second->enqueue(worker, std::move(server));
     done(std::unique_ptr<env::ByteStream>(std::move(client)));
   }
@@ -261,10 +277,24 @@ bool Sockets::connected(HostId local, HostId remote) const {
                              [&](const Stream* each) { return each->joins(local, remote); });
 }
 
-void Sockets::reset_any_connection(HostId local, HostId remote) {
+uint64_t Sockets::bytes_per_ms(HostId a, HostId b) const {
+  if (a == kClientHost || b == kClientHost) return 0;
+  const auto limit = bytes_per_ms_.find(bytes_per_ms_.contains(a) ? a : b);
+  return limit == bytes_per_ms_.end() ? 0 : limit->second;
+}
+
+Sockets::Stream* Sockets::any_stream(HostId local, HostId remote) {
   std::vector<Stream*> between = streams_;
   std::erase_if(between, [&](const Stream* each) { return !each->joins(local, remote); });
-  if (!between.empty()) between[entropy_.below(between.size())]->reset_both_ends();
+  return between.empty() ? nullptr : between[entropy_.below(between.size())];
+}
+
+void Sockets::reset_any_connection(HostId local, HostId remote) {
+  if (Stream* const stream = any_stream(local, remote)) stream->reset_both_ends();
+}
+
+void Sockets::stall_any_connection(HostId from, HostId to, uint64_t ms) {
+  if (Stream* const stream = any_stream(to, from)) stream->stall(ms);
 }
 
 void Sockets::reset_connections(HostId host) {

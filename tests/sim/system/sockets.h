@@ -9,6 +9,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -19,6 +20,9 @@
 #include "tests/sim/system/scheduler.h"
 
 namespace gatehouse::system_sim {
+
+// Where the clients run.
+inline constexpr HostId kClientHost = 0;
 
 // "127.0.1.<host>" and "http://127.0.1.<host>:<port>". No real socket is ever opened.
 std::string ip_of(HostId host);
@@ -68,6 +72,19 @@ class Sockets {
     min_delay_ms_ = min_ms;
     max_delay_ms_ = max_ms;
   }
+  // Each connection of the host carries this much in each direction, except those of its clients.
+  // The excess waits in a buffer without a limit.
+  void limit_rate(HostId host, uint64_t bytes_per_ms) { bytes_per_ms_[host] = bytes_per_ms; }
+  // As after a lost packet, what `from` sends next on one of its connections to `to` is late.
+  void stall_any_connection(HostId from, HostId to, uint64_t ms);
+  struct Flow {
+    HostId from;
+    HostId to;
+    uint64_t connection;  // numbered from 1
+  };
+  // The tap sees everything that is written to an open connection. Null removes it.
+  using Tap = std::function<void(const Flow& flow, std::string_view bytes)>;
+  void set_tap(Tap tap) { tap_ = std::move(tap); }
   // Nothing passes between the two hosts, and neither is notified. heal() delivers the backlog.
   void partition(HostId a, HostId b) { partitions_.emplace(std::minmax(a, b)); }
   // A firewall rejects new connections in this direction, until heal().
@@ -96,12 +113,19 @@ class Sockets {
 
   bool partitioned(HostId a, HostId b) const { return partitions_.contains(std::minmax(a, b)); }
   uint64_t delay_ms() { return min_delay_ms_ + entropy_.below(max_delay_ms_ - min_delay_ms_ + 1); }
+  // 0 if there is no limit.
+  uint64_t bytes_per_ms(HostId a, HostId b) const;
+  // The local end of one of the connections between the two; null if there is none.
+  Stream* any_stream(HostId local, HostId remote);
 
   env::Entropy& entropy_;
   const Scheduler& scheduler_;
   uint64_t min_delay_ms_ = 1;
   uint64_t max_delay_ms_ = 1;
   uint64_t delivered_ = 0;
+  uint64_t connections_ = 0;
+  std::map<HostId, uint64_t> bytes_per_ms_;
+  Tap tap_;
   std::map<std::pair<HostId, uint16_t>, std::shared_ptr<OpenPort>> ports_;
   std::set<std::pair<HostId, HostId>> partitions_;
   std::set<std::pair<HostId, HostId>> refused_;
