@@ -121,7 +121,11 @@ class Http2Liveness {
 };
 
 class Http2Server : public Session, public Http2Liveness, public BacklogReporter {};
-class Http2Client : public ClientSession, public Http2Liveness {};
+class Http2Client : public ClientSession, public Http2Liveness {
+ public:
+  // The server has sent GOAWAY ENHANCE_YOUR_CALM "too_many_pings".
+  virtual bool pinged_too_often() const = 0;
+};
 
 // Host and handler must outlive the session; `peer` is copied. The session speaks first, so the
 // driver takes output right after making it.

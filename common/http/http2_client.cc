@@ -62,6 +62,7 @@ class Http2ClientSession final : public Http2SessionOf<Http2Client> {
 
   bool can_open() const override { return may_open(); }
   bool closing() const override { return takes_no_more(); }
+  bool pinged_too_often() const override { return peer_refused_pings(); }
 
   ClientStream* open(const RequestHead& head, bool end, ClientStreamHandler& handler) override {
     if (!may_open()) return nullptr;

@@ -300,12 +300,10 @@ void Http2Core::on_goaway_received(const nghttp2_goaway& goaway) {
   const ErrorCode code = static_cast<ErrorCode>(goaway.error_code);
   goaway_text_ =
       "the " + std::string(peer_name()) + " ends the connection: GOAWAY " + error_code_name(code);
-  if (goaway.opaque_data_len > 0) {
-    goaway_text_ +=
-        " \"" +
-        printable({reinterpret_cast<const char*>(goaway.opaque_data), goaway.opaque_data_len}) +
-        "\"";
-  }
+  const std::string_view debug(reinterpret_cast<const char*>(goaway.opaque_data),
+                               goaway.opaque_data_len);
+  if (!debug.empty()) goaway_text_ += " \"" + printable(debug) + "\"";
+  if (code == ErrorCode::kEnhanceYourCalm && debug == "too_many_pings") peer_refused_pings_ = true;
   if (code != ErrorCode::kNoError) peer_verdict_ = unavailable(goaway_text_);
 }
 

@@ -56,6 +56,7 @@ class Http2Core {
   void start_drain();
   void start_keepalive_ping();
   bool keepalive_unanswered() const { return keepalive_unanswered_; }
+  bool peer_refused_pings() const { return peer_refused_pings_; }
   uint64_t quiet_ms() const { return host_.now_ms() - last_received_ms_; }
   const LinkGauge& link() const { return link_; }
   size_t stream_count() const { return active_.size(); }
@@ -190,6 +191,7 @@ class Http2Core {
   bool awake_ = false;   // told the host, which has not taken output since
 
   bool keepalive_unanswered_ = false;
+  bool peer_refused_pings_ = false;
   bool draining_ = false;
   bool drain_answered_ = false;
   bool goaway_submitted_ = false;

@@ -209,13 +209,25 @@ void ClientConnection::on_turn_end() {
 
 // ---- keepalive
 
+uint64_t ClientConnection::keepalive_time_ms() const {
+  if (options_.keepalive_time_ms == 0) return 0;
+  return std::max(options_.keepalive_time_ms, ClientConnectionOptions::kMinKeepaliveMs);
+}
+
+uint64_t ClientConnection::next_keepalive_time_ms() const {
+  return keepalive_time_ms() * (http2_ != nullptr && http2_->pinged_too_often() ? 2 : 1);
+}
+
 void ClientConnection::arm_keepalive() {
   if (options_.keepalive_time_ms == 0 || http2_ == nullptr || keepalive_timer_.armed()) return;
-  keepalive_timer_.arm(options_.keepalive_time_ms);
+  keepalive_timer_.arm(keepalive_time_ms());
 }
 
 void ClientConnection::keepalive() {
   if (session_->finished()) return;
+  // The timer never runs for longer than this, so that the next PING is on time, however soon the
+  // answer to the last one comes.
+  const uint64_t time_ms = keepalive_time_ms();
   const uint64_t quiet_ms = http2_->ms_since_received();
   if (http2_->keepalive_ping_unanswered()) {
     // Any byte since the PING shows as much life as its answer.
@@ -223,17 +235,17 @@ void ClientConnection::keepalive() {
     if (waited_ms >= options_.keepalive_timeout_ms) {
       end(lost("keepalive ping failed to receive ACK within timeout"));
     } else {
-      keepalive_timer_.arm(options_.keepalive_timeout_ms - waited_ms);
+      keepalive_timer_.arm(std::min(time_ms, options_.keepalive_timeout_ms - waited_ms));
     }
     return;
   }
   if (session_->active_streams() == 0 && !options_.keepalive_without_streams) return;
-  if (quiet_ms < options_.keepalive_time_ms) {
-    keepalive_timer_.arm(options_.keepalive_time_ms - quiet_ms);
+  if (quiet_ms < time_ms) {
+    keepalive_timer_.arm(time_ms - quiet_ms);
     return;
   }
   ping();
-  keepalive_timer_.arm(options_.keepalive_timeout_ms);
+  keepalive_timer_.arm(std::min(time_ms, options_.keepalive_timeout_ms));
 }
 
 void ClientConnection::ping() {

@@ -41,7 +41,10 @@ struct ClientConnectionOptions {
   size_t max_unsent_bytes = size_t{64} * 1024;
 
   // HTTP/2 keepalive (gRPC proposal A8): a PING after this long without a byte from the peer, the
-  // end of the connection when none comes for keepalive_timeout_ms after it. 0: never.
+  // end of the connection when none comes for keepalive_timeout_ms after it. 0: never. Other
+  // times count as at least kMinKeepaliveMs, as in grpc-go: servers close a connection that is
+  // pinged too often.
+  static constexpr uint64_t kMinKeepaliveMs = 10'000;
   uint64_t keepalive_time_ms = 0;
   uint64_t keepalive_timeout_ms = 20'000;
   bool keepalive_without_streams = false;
@@ -103,6 +106,10 @@ class ClientConnection final : private http::SessionHost,
   // See env::ByteStream::acknowledged().
   bool acknowledged() const { return stream_ != nullptr && stream_->acknowledged(); }
 
+  // The keepalive time for later connections to this peer: twice this one's after
+  // "too_many_pings".
+  uint64_t next_keepalive_time_ms() const;
+
   // Makes a live HTTP/2 peer send something, which heard_ms() then shows.
   void ping();
   // Lets what is under way finish, then closes.
@@ -128,6 +135,7 @@ class ClientConnection final : private http::SessionHost,
   void flush();
   void keepalive();
   void arm_keepalive();
+  uint64_t keepalive_time_ms() const;
   void limit_passed();
   Status lost(std::string_view why) const;
   // Takes the reason by value: it may be the session's own.

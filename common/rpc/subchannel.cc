@@ -213,8 +213,10 @@ void Subchannel::Impl::connect() {
   Connection connection;
   connection.verified = !options_.verify_connections;
   connection.reserved = usable() > 0 && !has_reserved();
+  httpio::ClientConnectionOptions options = options_.connection;
+  options.keepalive_time_ms = keepalive_time_ms_;
   connection.link =
-      std::make_unique<ClientConnection>(executor_, dialer_, address_, options_.connection, *this);
+      std::make_unique<ClientConnection>(executor_, dialer_, address_, std::move(options), *this);
   connections_.push_back(std::move(connection));
   update_state();
 }
@@ -320,6 +322,7 @@ void Subchannel::Impl::on_connection_state(ClientConnection& link, ClientConnect
 // one that takes none.
 void Subchannel::Impl::give_up(Connection& connection) {
   if (!connection.link->why_closed().ok()) last_error_ = connection.link->why_closed();
+  keepalive_time_ms_ = std::max(keepalive_time_ms_, connection.link->next_keepalive_time_ms());
   if (std::exchange(connection.given_up, true)) return;
   for (Connection& each : connections_) each.bypass = false;
   const uint64_t now = executor_.now_ms();

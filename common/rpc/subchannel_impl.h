@@ -140,6 +140,8 @@ class Subchannel::Impl final : public HttpCall::Owner,
   bool failing_ = false;        // the last attempt to connect failed
   uint64_t attempt_at_ms_ = 0;  // when it began
   bool quick_loss_ = false;     // the last connection that was ready was so only for a moment
+  // Of new connections. It doubles when the peer complains, and never shrinks.
+  uint64_t keepalive_time_ms_ = options_.connection.keepalive_time_ms;
   Backoff backoff_;
   env::Timer backoff_timer_;  // armed: no new connection before it fires
   std::vector<Connection> connections_;

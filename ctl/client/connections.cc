@@ -25,8 +25,6 @@ constexpr uint64_t kHandshakesMs = 10'000;
 // When a call is this late, a proxy is asked why, so that the answer is there by the deadline.
 constexpr uint64_t kLateMs = 500;
 constexpr size_t kReadAhead = 16;  // messages
-// Servers refuse more pings than one in ten seconds; Go's library has that minimum built in.
-constexpr uint64_t kMinKeepaliveMs = 10'000;
 
 uint64_t to_ms(std::chrono::nanoseconds time) {
   return static_cast<uint64_t>(
@@ -286,8 +284,7 @@ std::unique_ptr<wire::Subchannel> Connections::Loop::connect(const std::string& 
   options.backoff = {.first_ms = 100, .max_ms = 1'000};
   options.connection.connect_timeout_ms = dial_ms_ + kHandshakesMs;
   if (options_.keepalive_time.count() > 0) {
-    options.connection.keepalive_time_ms =
-        std::max(to_ms(options_.keepalive_time), kMinKeepaliveMs);
+    options.connection.keepalive_time_ms = std::max<uint64_t>(to_ms(options_.keepalive_time), 1);
     options.connection.keepalive_timeout_ms = to_ms(options_.keepalive_timeout);
   }
   return std::make_unique<wire::Subchannel>(network_loop(), dialer, network_entropy(), address,

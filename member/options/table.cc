@@ -279,7 +279,8 @@ OptionList discovery_options() {
        .type = Type::kDuration,
        .default_text = "2s",
        .group = group,
-       .help = "ping the discovery service after the connection has been idle this long",
+       .help = "ping the discovery service after the connection has been idle this long, but at "
+               "least 10s",
        .key = "discovery-config.client.keepalive-time"},
       {.name = "discovery-keepalive-timeout",
        .type = Type::kDuration,

@@ -268,7 +268,8 @@ OptionList members() {
        .type = Type::kDuration,
        .default_text = "0",
        .group = group,
-       .help = "ping a member after the connection has been idle this long; 0 disables pings",
+       .help = "ping a member after the connection has been idle this long, but at least 10s; 0 "
+               "disables pings",
        .validate = not_negative},
       {.name = "dial-keepalive-timeout",
        .type = Type::kDuration,

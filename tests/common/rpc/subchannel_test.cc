@@ -364,6 +364,65 @@ TEST(Subchannel, KeepaliveFindsACableThatWasPulled) {
   EXPECT_EQ(recorder.result->executed, Executed::kMaybe);
 }
 
+// Pulls the cable now, and returns the time until the call ends.
+uint64_t ms_to_notice_silence(Rig& rig, const Recorder& recorder) {
+  rig.network.partition("client", "server:1");
+  const uint64_t start = rig.sim.now_ms();
+  while (!recorder.finished() && rig.sim.advance_to_next_timer()) {
+  }
+  return rig.sim.now_ms() - start;
+}
+
+TEST(Subchannel, KeepaliveCountsFromTheLastAnswerAndHasAMinimum) {
+  struct Case {
+    uint64_t time_ms;
+    uint64_t timeout_ms;
+    uint64_t interval_ms;
+  };
+  for (const Case& each : {Case{10'000, 60'000, 10'000}, Case{15'000, 1'000, 15'000},
+                           Case{200, 200, 10'000}, Case{2'000, 6'000, 10'000}}) {
+    Rig rig;
+    const auto& host = rig.host("server:1");
+    SubchannelOptions options;
+    options.connection.keepalive_time_ms = each.time_ms;
+    options.connection.keepalive_timeout_ms = each.timeout_ms;
+    auto subchannel = rig.subchannel("server:1", options);
+    Recorder recorder;
+    rig.begin(*subchannel, recorder, "/test.Echo/Chat");
+    rig.sim.advance(5 * each.interval_ms + 100);
+    ASSERT_FALSE(recorder.finished()) << recorder.status();
+    EXPECT_EQ(host.connections, 1);
+    EXPECT_EQ(ms_to_notice_silence(rig, recorder), each.interval_ms - 100 + each.timeout_ms)
+        << each.time_ms;
+  }
+}
+
+TEST(Subchannel, KeepaliveTimeDoublesUntilTheServerAcceptsIt) {
+  Rig rig;
+  httpio::ServerConnectionOptions strict;
+  strict.http2.min_ping_interval_ms = 30'000;
+  rig.host("server:1", strict);
+  SubchannelOptions options;
+  options.connection.keepalive_time_ms = 200;
+  options.connection.keepalive_timeout_ms = 1'000;
+  auto subchannel = rig.subchannel("server:1", options);
+  for (const int seconds : {10, 20}) {
+    Recorder refused;
+    rig.begin(*subchannel, refused, "/test.Echo/Chat");
+    rig.sim.advance(400'000);
+    ASSERT_NE(refused.status().find("too_many_pings"), std::string::npos) << seconds;
+  }
+  // The loss of a connection for another reason changes nothing.
+  rig.network.reset_all("server:1");
+  rig.sim.advance(5'000);
+  Recorder recorder;
+  rig.begin(*subchannel, recorder, "/test.Echo/Chat");
+  recorder.call->send("x");
+  rig.sim.advance(400'100);
+  ASSERT_FALSE(recorder.finished()) << recorder.status();
+  EXPECT_EQ(ms_to_notice_silence(rig, recorder), 40'900U);
+}
+
 TEST(Subchannel, NoKeepaliveWithoutCallsUnlessAllowed) {
   for (const bool allowed : {false, true}) {
     Rig rig;
