@@ -496,9 +496,15 @@ void Feed::on_finish(const rpc::CallResult& result) {
   // A response beyond gRPC's size limit would fail again.
   if (created && error.code() == StatusCode::kResourceExhausted) return reload(/*replaced=*/false);
   end_watch();
+  const bool leaderless = etcd::errors::kNoLeader.matches(error);
   if (created) {
+    ended_leaderless_ = leaderless;
     pause_ms_ = 0;
     metrics_.resumes.add();
+  } else if (ended_leaderless_ && leaderless) {
+    // A refusal alone may be due to a short election, which a client's open watch would outlast.
+    mirror_.count_leaderless_refusal();
+    mirror_.notify();
   }
   if (error.code() == StatusCode::kFailedPrecondition) verifier_->check_sources();
   pause(error.message());

@@ -172,6 +172,7 @@ class Feed final : private rpc::ClientHandler,
   const Metrics& metrics_;
   const std::shared_ptr<Wake> wake_;
 
+  bool ended_leaderless_ = false;  // the last watch that a member had accepted
   uint64_t pause_ms_ = 0;
   env::Timer pause_timer_;
 

@@ -137,6 +137,8 @@ class Mirror {
   uint64_t ticks() const { return ticks_.load(std::memory_order_relaxed); }
   // Executor::now_ms() since which there is no watch; 0: there is one.
   uint64_t cut_off_since_ms() const { return cut_off_since_ms_.load(); }
+  // How often its watch, which a member had ended with "no leader", was refused for that reason.
+  uint64_t leaderless_refusals() const { return leaderless_refusals_.load(); }
 
   // A client is being told of a revision that may have changed the range, by the response to its
   // write or by an event from another source.
@@ -193,6 +195,7 @@ class Mirror {
   void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
+  void count_leaderless_refusal() { ++leaderless_refusals_; }
   void set_round_trip(uint64_t ms) { round_trip_ms_.store(ms, std::memory_order_relaxed); }
   void set_feed(std::shared_ptr<Wake> feed);  // null: it goes
   // The proof began when doubts() had this value.
@@ -228,6 +231,7 @@ class Mirror {
   std::atomic<int64_t> version_{0};
   std::atomic<uint64_t> ticks_{0};
   std::atomic<uint64_t> cut_off_since_ms_{0};
+  std::atomic<uint64_t> leaderless_refusals_{0};
   std::atomic<uint64_t> doubts_{0};
   std::atomic<uint64_t> verified_doubts_{0};
   std::atomic<uint64_t> disputed_until_ms_{0};

@@ -180,9 +180,12 @@ class KeepAlives::Call final : public rpc::ServerHandler {
       return finish(status, result.trailing);
     }
     // A client that requires a leader learns that there is none even while it renews nothing.
-    if (stream.unanswered.empty() && !etcd::errors::kNoLeader.matches(status)) return;
+    const bool leaderless = etcd::errors::kNoLeader.matches(status);
+    if (stream.unanswered.empty() && !leaderless) return;
     if (++stream.failures < kMaxAttempts) return open(stream);
-    if (outlasts_outage(client_, service_.upstream_)) return stream.pause.arm(Resumption::kPauseMs);
+    const bool waits = leaderless ? outlasts_election(client_, service_.upstream_)
+                                  : outlasts_outage(client_, service_.upstream_);
+    if (waits) return stream.pause.arm(Resumption::kPauseMs);
     finish(status, result.trailing);
   }
 

@@ -39,7 +39,7 @@ bool Resumption::on_end(const rpc::CallResult& result) {
   if (!etcd::is_stream_loss(result.status)) return false;
   // Its member had none for a while, and no other has one.
   const bool leaderless = end_ && is_leaderless(end_->status) && is_leaderless(result.status);
-  if (leaderless && !outlasts_outage(client_, upstream_)) return false;
+  if (leaderless && !outlasts_election(client_, upstream_)) return false;
   if (!end_) patience_timer_.arm(wants_leader_ ? kLeaderlessMs : kPatienceMs);
   end_ = result;
   const uint64_t now = upstream_.executor().now_ms();

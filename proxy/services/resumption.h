@@ -31,6 +31,11 @@ inline bool outlasts_outage(const rpc::ServerCall& client, upstream::Upstream& u
   return !client.in_process() && upstream.keeps_streams();
 }
 
+// Whether it stays open although members have answered it with "no leader".
+inline bool outlasts_election(const rpc::ServerCall& client, upstream::Upstream& upstream) {
+  return !client.in_process() && upstream.awaits_election();
+}
+
 class Resumption {
  public:
   static constexpr uint64_t kPatienceMs = 10'000;

@@ -105,6 +105,11 @@ bool Upstream::keeps_streams() {
   return outage_.keeps_streams(executor_.now_ms());
 }
 
+bool Upstream::awaits_election() {
+  update_outage();
+  return outage_.awaits_election(executor_.now_ms());
+}
+
 uint64_t Upstream::hold_ms(bool wait_for_ready) {
   refresh_list();
   if (awaits_first_choice()) return EndpointList::kFirstReportsMs;

@@ -144,8 +144,9 @@ class Upstream final : private env::TurnEndHook {
   bool holds_calls() { return hold_ms(/*wait_for_ready=*/true) != 0; }
   // For a shutdown: the calls that an outage holds fail, so that their clients can go elsewhere.
   void end_outage_wait();
-  // See Outage::keeps_streams().
+  // See Outage.
   bool keeps_streams();
+  bool awaits_election();
   size_t calls_held() const { return held_.size(); }
   const CallQueue& queue() const { return queue_; }
 

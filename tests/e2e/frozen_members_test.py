@@ -248,6 +248,20 @@ class Streams:
             self.assertIsNone(watch.receive(PATIENCE_S), key)
             self.assertEqual(watch.stream.error.details(), "etcdserver: no leader", key)
 
+    def test_a_proxy_that_has_never_seen_a_leader_says_so_whatever_the_outage_wait(self):
+        member, *others = self.etcd.members
+        lease = etcd_grpc.Client(member.endpoint).grant(300)
+        for other in others:
+            other.pause()
+        wait_for(lambda: support.metrics(member.health_port, "/metrics")["etcd_server_has_leader"] == 0, "the leader to be lost")
+        client = etcd_grpc.Client(self.proxy([member.endpoint], "--outage-wait=1h").endpoint)
+        watch, renewals = client.watch(HAS_LEADER), client.stream(KEEP_ALIVE, HAS_LEADER)
+        renewals.send(etcd_grpc.message(f1=lease))
+        self.assertIsNone(watch.create("/k/", "/k0"))
+        self.assertIsNone(renewals.receive(PATIENCE_S))
+        for stream in (watch.stream, renewals):
+            self.assertEqual(stream.error.details(), "etcdserver: no leader")
+
 
 class StockEtcd(Streams, Case):
     kind = cluster.ETCD_34

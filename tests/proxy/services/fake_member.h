@@ -80,6 +80,7 @@ class FakeMember {
   void lose_leader() {
     has_leader_ = false;
     for (Stream* stream : std::set(streams_)) stream->end_if_leaderless();
+    for (Renewals* stream : std::set(renewals_)) stream->end_if_leaderless();
   }
 
   // Watchers of all streams, the feeds' included.
@@ -167,12 +168,23 @@ class FakeMember {
    public:
     Renewals(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {
       ++member_.renewal_streams;
+      member_.renewals_.insert(this);
+      if (member_.lacks_required_leader(call_)) leader_timer_.arm(0);
     }
-    ~Renewals() override { --member_.renewal_streams; }
+    ~Renewals() override {
+      --member_.renewal_streams;
+      member_.renewals_.erase(this);
+    }
+
+    void end_if_leaderless() {
+      if (!member_.lacks_required_leader(call_)) return;
+      on_cancel({});
+      call_.finish(etcd::errors::kNoLeader.status());
+    }
 
     void on_message(std::string_view bytes) override {
       CHECK(rpc::parse_message(bytes, request_).ok());
-      timer_.arm(member_.renewal_ms);
+      if (!member_.lacks_required_leader(call_)) timer_.arm(member_.renewal_ms);
     }
     void on_half_close() override {
       half_closed_ = true;
@@ -195,6 +207,7 @@ class FakeMember {
     etcdserverpb::LeaseKeepAliveRequest request_;
     bool half_closed_ = false;
     env::Timer timer_{call_.executor(), [this] { answer(); }};
+    env::Timer leader_timer_{call_.executor(), [this] { end_if_leaderless(); }};
   };
 
   struct Watcher {
@@ -217,6 +230,7 @@ class FakeMember {
     ~Stream() override { member_.streams_.erase(this); }
 
     void on_message(std::string_view bytes) override {
+      if (member_.lacks_required_leader(call_)) return;
       etcdserverpb::WatchRequest request;
       CHECK(rpc::parse_message(bytes, request).ok());
       etcdserverpb::WatchResponse answer;
@@ -379,6 +393,7 @@ class FakeMember {
   std::map<std::string, mvccpb::KeyValue> pairs_;
   std::vector<mvccpb::Event> history_;
   std::set<Stream*> streams_;
+  std::set<Renewals*> renewals_;
 };
 
 }  // namespace gatehouse::services::testing

@@ -166,6 +166,68 @@ TEST_F(DuringAnOutage, TheWaitCountsFromItsStart) {
   EXPECT_EQ(mirrored.status(), forwarded.status());
 }
 
+struct WithoutALeader : DuringAnOutage {
+  void open_streams() {
+    for (const char* key : {"w", "/m/w"})
+      stream(*proxied, client::kWatch.path, {watch(key)}, leader);
+    stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, leader);
+  }
+  void expect_told_within(uint64_t ms) {
+    rig.sim.advance(ms);
+    for (const Recorder& call : calls) {
+      EXPECT_EQ(call.status(), "Unavailable: etcdserver: no leader");
+    }
+  }
+};
+
+TEST_F(WithoutALeader, StreamsThatRequireOneEndWithinAFewRoundTrips) {
+  open_streams();
+  rig.sim.advance(1000);
+  ASSERT_EQ(proxy->metrics.mirror_watchers.value(), 1);
+  member.lose_leader();
+  expect_told_within(8 * kRoundTripMs);
+}
+
+TEST_F(WithoutALeader, NewStreamsThatRequireOneAreRefused) {
+  member.lose_leader();
+  rig.sim.advance(4000);
+  open_streams();
+  expect_told_within(8 * kRoundTripMs);
+  for (const Recorder& call : calls) EXPECT_TRUE(call.messages.empty());
+}
+
+TEST_F(WithoutALeader, AWatchThatRequiresOneDoesNotWaitForAProbe) {
+  member.linearizable_delay_ms = 60'000;
+  stream(*proxied, client::kWatch.path, {watch("/m/w")}, leader);
+  rig.sim.advance(2 * kRoundTripMs);
+  member.lose_leader();
+  expect_told_within(1500);
+}
+
+TEST_F(WithoutALeader, MembersThatReturnFromAnOutageHaveOnlyTheTimeOfAnElection) {
+  open_streams();
+  rig.sim.advance(1000);
+  stop_member();
+  member.lose_leader();
+  rig.hosts.at(testing::kMember)->listen();
+  rig.sim.advance(upstream::Outage::kResumeMs);
+  for (const Recorder& call : calls) EXPECT_FALSE(call.finished()) << call.status();
+  calls.back().call->send(renewal(1));
+  expect_told_within(4000);
+}
+
+TEST(Outage, TheFirstConnectionAwaitsNoElection) {
+  upstream::Outage outage(/*wait_ms=*/3'600'000);
+  outage.set_reachable(false, 1000);
+  outage.set_reachable(true, 1010);
+  EXPECT_FALSE(outage.awaits_election(1010));
+  outage.set_reachable(false, 2000);
+  outage.set_reachable(true, 9000);
+  EXPECT_TRUE(outage.awaits_election(9000 + upstream::Outage::kResumeMs - 1));
+  EXPECT_FALSE(outage.awaits_election(9000 + upstream::Outage::kResumeMs));
+  EXPECT_TRUE(outage.keeps_streams(100'000)) << "restarted members may still wait for a quorum";
+}
+
 TEST_F(DuringAnOutage, RestAndCachedReadsDoNotWait) {
   stop_member();
   get("k");  // the same read by REST must not share this one's wait
