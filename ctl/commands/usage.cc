@@ -62,6 +62,20 @@ void print_traffic(Output& out, const std::string& title, const gatehousepb::Tra
   print("PREFIX", traffic.prefixes());
 }
 
+void print_held(Output& out, const gatehousepb::TopResponse& response) {
+  std::vector<UsageCells> cells;
+  for (const gatehousepb::HeldRow& row : response.held()) {
+    const uint64_t tenths = row.longest_wait_ms() / 100;
+    cells.push_back({std::to_string(row.calls()),
+                     std::to_string(tenths / 10) + '.' + std::to_string(tenths % 10) + " s",
+                     row.kind(), row.client()});
+  }
+  out.line();
+  out.line("Held in this proxy's queue, now:");
+  out.line();
+  print_usage_table(out, {"CALLS", "WAITED", "KIND", "CLIENT"}, cells);
+}
+
 void print_usage(Output& out, const gatehousepb::TopResponse& response) {
   int reported = 0;
   for (const auto& member : response.members()) {
@@ -80,6 +94,7 @@ void print_usage(Output& out, const gatehousepb::TopResponse& response) {
     if (response.has_proxy()) out.line();
   }
   if (response.has_proxy()) print_traffic(out, "This proxy", response.proxy());
+  if (!response.held().empty()) print_held(out, response);
 }
 
 void print_usage(Output& out, const gatehousepb::DiskUsageResponse& response) {

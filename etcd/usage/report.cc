@@ -1,7 +1,10 @@
 #include "etcd/usage/report.h"
 
 #include <algorithm>
+#include <functional>
+#include <map>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "common/codec/base64.h"
@@ -10,6 +13,7 @@
 namespace gatehouse::usage {
 namespace {
 
+using gatehousepb::HeldRow;
 using gatehousepb::TopRequest;
 using gatehousepb::TrafficRow;
 using TrafficRows = google::protobuf::RepeatedPtrField<TrafficRow>;
@@ -68,6 +72,16 @@ void list_largest(const NameMap<Counts>& table, const TopRequest& request, bool 
     row.set_port_requests(entry->second.port_requests);
   }
   if (listed < sorted.size()) fill_row(*rows.Add(), kOtherRow, other);
+}
+
+void add_held(HeldRow& sum, const HeldRow& row) {
+  sum.set_calls(sum.calls() + row.calls());
+  sum.set_longest_wait_ms(std::max(sum.longest_wait_ms(), row.longest_wait_ms()));
+}
+
+void write_row(codec::JsonWriter& json, const HeldRow& row) {
+  json.begin_object().field("client", row.client()).field("kind", row.kind());
+  json.field("calls", row.calls()).field("longest_wait_ms", row.longest_wait_ms()).end_object();
 }
 
 void write_row(codec::JsonWriter& json, const TrafficRow& row) {
@@ -147,6 +161,32 @@ gatehousepb::Traffic TrafficSum::top(const TopRequest& request) const {
   return traffic;
 }
 
+void set_held(gatehousepb::TopResponse& response, const std::vector<HeldRow>& rows,
+              uint64_t limit) {
+  std::map<std::pair<std::string_view, std::string_view>, HeldRow> sums;
+  for (const HeldRow& row : rows) add_held(sums[{row.client(), row.kind()}], row);
+  std::vector<HeldRow> sorted;
+  sorted.reserve(sums.size());
+  for (auto& [names, sum] : sums) {
+    sum.set_client(printable(names.first.substr(0, kMaxNameBytes)));
+    sum.set_kind(std::string(names.second));
+    sorted.push_back(std::move(sum));
+  }
+  std::ranges::stable_sort(sorted, std::greater(), &HeldRow::calls);
+  response.clear_held();
+  HeldRow other;
+  for (size_t i = 0; i < sorted.size(); ++i) {
+    if (i < limit) {
+      *response.add_held() = std::move(sorted[i]);
+    } else {
+      add_held(other, sorted[i]);
+    }
+  }
+  if (sorted.size() <= limit) return;
+  other.set_client(std::string(kOtherRow));
+  *response.add_held() = std::move(other);
+}
+
 uint32_t busiest_port(const TrafficRow& row) {
   return row.port_requests() > 1 && row.port_requests() * 10 >= row.requests() ? row.port() : 0;
 }
@@ -156,6 +196,11 @@ std::string to_json(const gatehousepb::TopResponse& response) {
   json.begin_object();
   if (response.has_cluster()) write_traffic(json.key("cluster"), response.cluster());
   if (response.has_proxy()) write_traffic(json.key("proxy"), response.proxy());
+  if (!response.held().empty()) {
+    json.key("held").begin_array();
+    for (const HeldRow& row : response.held()) write_row(json, row);
+    json.end_array();
+  }
   json.key("members").begin_array();
   for (const auto& member : response.members()) {
     json.begin_object().field("name", member.name()).field("error", member.error()).end_object();

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/status.h"
 #include "etcd/usage/traffic_table.h"
@@ -33,6 +34,11 @@ struct TrafficSum {
   uint64_t window_ms = 0;
   std::array<NameMap<Counts>, 3> tables;  // clients, users and prefixes, by printable name
 };
+
+// Replaces the held clients of `response` with the `limit` largest of `rows`. It adds up the rows of
+// one client and kind, and makes the names printable.
+void set_held(gatehousepb::TopResponse& response, const std::vector<gatehousepb::HeldRow>& rows,
+              uint64_t limit);
 
 // A port that is known to have sent a tenth or more of a client's requests, or 0.
 uint32_t busiest_port(const gatehousepb::TrafficRow& row);

@@ -46,6 +46,14 @@ class WatchCall final : public rpc::ServerHandler,
   const rpc::ServerCall& client() const { return call_; }
   WatchSequencer& sequencer() { return sequencer_; }
 
+  // Lets a member decide on a creation that waits for a probe, which may hang without a leader.
+  void forward_creation() {
+    if (!pending_ || pending_->kind != WatchRequest::Kind::kCreate) return;
+    stop_waiting();
+    pass_pending();
+    proceed();
+  }
+
   // rpc::ServerHandler
   void on_message(std::string_view bytes) override {
     next_ = parse_watch_request(bytes);
@@ -144,6 +152,8 @@ class WatchCall final : public rpc::ServerHandler,
     if (request.start < 0 || empty || !sequencer_.idle()) return pass_pending();
     mirror_ = service_.reader_.find(range);
     if (mirror_ == nullptr) return pass_pending();
+    // Only a member can say that there is no leader.
+    if (wants_leader_ && !service_.reader_.member_answers()) return pass_pending();
     const mirror::Decision decision =
         mirror::decide({.condition = mirror_->condition(),
                         .automatic = mirror_->automatic(),
@@ -194,6 +204,7 @@ class WatchCall final : public rpc::ServerHandler,
   void on_reached(const Status& status) override {
     // The mirror also serves during an outage, but not a start that a member reports as compacted.
     if (pending_->kind == WatchRequest::Kind::kCreate && status.code() != StatusCode::kOutOfRange &&
+        (status.ok() || !wants_leader_) &&
         may_begin(*mirror_, pending_->create, pending_->create.start)) {
       const int64_t revision = status.ok() ? awaited_revision() : 0;
       if (revision > mirror_->store.revision()) {
@@ -264,6 +275,9 @@ void WatchService::on_mirrors_changed() {
     group.on_changed();
     const uint64_t ticks = group.mirror().ticks();
     if (std::exchange(groups_[i].ticks, ticks) != ticks) group.tick();
+    if (groups_[i].leaderless_refusals != group.mirror().leaderless_refusals()) {
+      leader_timer_.arm(0);
+    }
     const uint64_t version = group.mirror().store.access_version();
     if (std::exchange(groups_[i].access_version, version) != version) access_changed = true;
   }
@@ -284,27 +298,34 @@ void WatchService::end_streams() {
 void WatchService::look_for_leader() {
   const uint64_t now = reader_.executor().now_ms();
   const bool any = std::ranges::any_of(calls_, &WatchCall::wants_leader);
-  const bool borrows = std::ranges::any_of(groups_, [](const Group& each) {
-    return each.group->mirror().borrowed() && each.group->mirror().watchers() > 0;
-  });
-  if (!any || !borrows) leader_watch_.stop();
-  const bool refused = any && borrows && leader_watch_.leaderless();
+  const auto needs_leader_watch = [](const Group& each) {
+    const Mirror& mirror = each.group->mirror();
+    return (mirror.borrowed() || mirror.cut_off_since_ms() != 0) && mirror.watchers() > 0;
+  };
+  const bool asks = any && std::ranges::any_of(groups_, needs_leader_watch);
+  if (!asks) leader_watch_.stop();
+  const bool refused = asks && leader_watch_.leaderless();
   std::vector<const Mirror*> leaderless;
+  std::vector<const Mirror*> reported;  // the members themselves say that they have no leader
   for (Group& each : groups_) {
     const Mirror& mirror = each.group->mirror();
     if (mirror.disputed(now)) each.quorum_ms = now;
     const uint64_t since = mirror.cut_off_since_ms();
     const bool unfed = since != 0 && std::max(since, each.quorum_ms) + kLeaderlessMs <= now;
-    if ((unfed && !upstream_.has_leader()) || (refused && mirror.borrowed())) {
-      leaderless.push_back(&mirror);
-    }
+    if (unfed && !upstream_.has_leader()) leaderless.push_back(&mirror);
+    const uint64_t refusals = mirror.leaderless_refusals();
+    const bool feed_refused = std::exchange(each.leaderless_refusals, refusals) != refusals;
+    if (feed_refused || (refused && needs_leader_watch(each))) reported.push_back(&mirror);
   }
   std::vector<WatchCall*> ended;
   for (WatchCall* call : calls_) {
     if (!call->wants_leader()) continue;
-    if (leaderless.empty() || outlasts_outage(call->client(), upstream_)) continue;
+    if (!reader_.member_answers()) call->forward_creation();
     const auto feeds = [call](const Mirror* each) { return call->sequencer().is_fed_by(*each); };
-    if (std::ranges::any_of(leaderless, feeds)) ended.push_back(call);
+    if ((std::ranges::any_of(reported, feeds) && !outlasts_election(call->client(), upstream_)) ||
+        (std::ranges::any_of(leaderless, feeds) && !outlasts_outage(call->client(), upstream_))) {
+      ended.push_back(call);
+    }
   }
   for (WatchCall* call : ended) call->sequencer().finish(etcd::errors::kNoLeader.status());
   if (any) leader_timer_.arm(kLeaderLookMs);
@@ -323,7 +344,7 @@ WatchGroup& WatchService::group_of(Mirror& mirror) {
   if (group != nullptr) return *group;
   list_ = nullptr;  // the mirror may just have left the list
   groups_.push_back({std::make_unique<WatchGroup>(reader_.executor(), mirror, reader_.metrics()),
-                     mirror.ticks()});
+                     mirror.ticks(), mirror.leaderless_refusals()});
   group = groups_.back().group.get();
   return *group;
 }

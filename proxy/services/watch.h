@@ -13,9 +13,11 @@
 // the mirror is dropped. A forwarded watcher moves to a mirror that can serve it at its next event
 // or refresh. The client notices neither.
 //
-// With "hasleader: true", a stream ends with "etcdserver: no leader" when one of its mirrors has had
-// neither a watch nor a sign of a quorum for three seconds, except early in an outage. The watch of
-// a borrowed mirror outlasts a lost quorum, so a LeaderWatch stands in for it.
+// With "hasleader: true", a stream ends with "etcdserver: no leader" as soon as members have ended
+// and refused the watch of one of its mirrors for that reason. A LeaderWatch stands in for the
+// watch of a borrowed mirror, which outlasts a lost quorum, and for one that has been interrupted.
+// The stream also ends when a mirror has had neither a watch nor a sign of a quorum for three
+// seconds, except early in an outage.
 #pragma once
 
 #include <cstdint>
@@ -78,6 +80,7 @@ class WatchService final : private mirror::Reader::Listener {
   struct Group {
     std::unique_ptr<mirror::WatchGroup> group;
     uint64_t ticks;  // seen, of its mirror
+    uint64_t leaderless_refusals;  // likewise
     uint64_t quorum_ms = 0;  // when the cluster was last seen serving an unverified mirror
     uint64_t access_version = 0;  // seen, of its mirror
   };

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "common/env/lifetime.h"
 #include "common/rpc/typed.h"
@@ -17,11 +18,15 @@ namespace {
 // Every release of etcd answers this to root only.
 constexpr std::string_view kRootProbePath = client::kUserList.path;
 
+// A loop that hangs must not hold up the report.
+constexpr uint64_t kLoopPatienceMs = 1000;
+
 struct ServiceParts {
   upstream::Upstream& members;
   std::shared_ptr<const Meter> meter;
   env::BackgroundPool& background;
   std::string key_namespace;
+  std::shared_ptr<const HeldClients::Loop> held;
 };
 
 template <typename Request>
@@ -102,11 +107,36 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
         },
         lifetime_.guard([this, traffic] {
           *response_.mutable_proxy() = std::move(*traffic);
-          respond(response_);
+          ask_for_held_clients();
         }));
   }
 
+  void ask_for_held_clients() {
+    patience_.arm(kLoopPatienceMs);
+    const auto take = [this](const std::vector<HeldClients::Row>& rows) {
+      for (const HeldClients::Row& each : rows) {
+        gatehousepb::HeldRow& row = held_.emplace_back();
+        row.set_client(each.client);
+        row.set_kind(std::string(queue::name_of(each.kind)));
+        row.set_calls(each.calls);
+        row.set_longest_wait_ms(each.longest_wait_us / 1000);
+      }
+      if (--silent_loops_ == 0) patience_.arm(0);
+    };
+    silent_loops_ = parts_.held->ask_all(lifetime_.guard_on(call_.executor(), take));
+  }
+
+  void finish_report() {
+    lifetime_.cancel();
+    // In a chain of proxies, this replaces the clients of the next one.
+    set_held(response_, held_, request_.limit());
+    respond(response_);
+  }
+
   gatehousepb::TopResponse response_;
+  std::vector<gatehousepb::HeldRow> held_;
+  size_t silent_loops_ = 0;
+  env::Timer patience_{call_.executor(), [this] { finish_report(); }};
   env::Lifetime lifetime_;
 };
 
@@ -158,7 +188,9 @@ Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* 
 
 void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,
                        env::BackgroundPool& background, const std::string& key_namespace) {
-  const ServiceParts parts{members, shared.meter, background, key_namespace};
+  const ServiceParts parts{
+      members, shared.meter, background, key_namespace,
+      std::make_shared<HeldClients::Loop>(shared.held, members.executor(), members.queue())};
   server.add({kService, "Top"},
              [parts](rpc::ServerCall& call) { return std::make_unique<ProxyTop>(call, parts); });
   server.add({kService, "DiskUsage"}, [parts](rpc::ServerCall& call) {

@@ -1,6 +1,6 @@
 // A proxy's side of proto/usage.proto and proto/autopilot_service.proto. It forwards all methods,
-// so that a member decides whether the caller is root, and adds its own traffic to Top. With a
-// namespace, nothing outside it is shown.
+// so that a member decides whether the caller is root, and adds its own traffic and the clients
+// that it holds to Top. With a namespace, nothing outside it is shown.
 #pragma once
 
 #include <string>
@@ -9,12 +9,14 @@
 #include "etcd/usage/recorder.h"
 #include "proxy/identity/voucher.h"
 #include "proxy/upstream/upstream.h"
+#include "proxy/usage/held_clients.h"
 
 namespace gatehouse::usage {
 
 // What the event loops share of one route.
 struct RouteUsage {
   const std::shared_ptr<Meter> meter = std::make_shared<Meter>();  // also held by background work
+  const std::shared_ptr<HeldClients> held = std::make_shared<HeldClients>();
   TokenUsers logins;
 };
 

@@ -3,13 +3,18 @@
 import contextlib
 import http.client
 import json
+import os
+import re
 
 from tests.e2e import support
 from tests.e2e.auth_support import RpcError, basic, fetch
 from tests.e2e.usage_support import UsageCase, tool
-from tests.lib import cluster
-from tests.lib.cluster import wait_for
+from tests.guest import manual
+from tests.lib import cluster, etcd_grpc
+from tests.lib.cluster import GATEHOUSECTL, wait_for
+from tests.lib.etcd_grpc import message
 from tests.lib.etcd_rest import b64
+from tests.lib.relay import Relay
 
 
 def by_name(rows):
@@ -97,6 +102,72 @@ class Top(UsageCase):
                         self.assertIn("/private/", fetch(server.endpoint, f"/usage/{command}", headers)[1])
             if not ours:
                 self.assertIn("not supported by etcd", tool(proxy.endpoint, "du")[2])
+
+
+class HeldClients(UsageCase):
+    def slow_proxy(self, users):
+        """A proxy whose link to the member carries ten lists a second."""
+        users.put("/big/key", "v" * 20_000)
+        relay = self.enterContext(Relay(users.member.endpoint))
+        relay.bytes_per_s = 200_000
+        return self.proxy([relay.endpoint], "--threads=2")
+
+    def flood(self, proxy, token=None):
+        """Starts a minute's worth of lists on a new connection, in transactions so that no cache answers them."""
+        txn = self.client(proxy.endpoint).channel.unary_unary(etcd_grpc.TXN)
+        request = message(f2=message(f1=message(f1="/big/", f2="/big0")))
+        return [txn.future(request, metadata=list((token or {}).items())) for _ in range(600)]
+
+    def test_appear_in_top_the_debug_page_the_metrics_and_the_log(self):
+        users = self.users(enabled=False)
+        proxy = self.slow_proxy(users)
+        self.assertNotIn("held", self.report(proxy, "top"))
+        calls = self.flood(proxy)
+        line = self.assert_logs(proxy, "holding a client's requests to keep the members responsive")
+        client = re.search(r"127\.0\.0\.1:\d+", line)[0]
+
+        def as_printed(block):
+            script = block.replace("127.0.0.1:23790", proxy.endpoint).replace("51234", client.partition(":")[2])
+            code, out, err = cluster.command("env", f"PATH={os.path.dirname(os.path.abspath(GATEHOUSECTL))}:{os.environ['PATH']}",
+                                             "ETCDCTL_COMMAND_TIMEOUT=20s", "ETCDCTL_DIAL_TIMEOUT=20s", "sh", "-ec", script)
+            self.assertEqual(code, 0, err)
+            return out
+
+        top, local = map(as_printed, manual.blocks("overload.md", "Find the application"))
+        self.assertRegex(top, rf"CALLS +WAITED +KIND +CLIENT\n +\d+ +[1-9]\d*\.\d s +list  {client}\n\Z")
+        self.assertIn(f'"client":"{client}","kind":"list"', local)
+        self.assertIn(f"pid={os.getpid()},", local)
+        self.assertNotIn("held", self.report(users.member, "top"))
+
+        def metric(name, **labels):
+            return support.total(support.metrics(proxy.port), f"gatehouse_proxy_queue_{name}", **labels)
+
+        self.assertGreater(metric("waiting_calls", kind="list"), 0)
+        self.assertGreater(metric("wait_seconds_sum"), 0)
+
+        # A new connection goes to the thread that has the fewest.
+        calls += self.flood(proxy) + self.flood(proxy)
+        wait_for(lambda: len(self.report(proxy, "top")["held"]) == 3, "the clients of all threads")
+        self.assertEqual(self.report(proxy, "top", "--limit=1")["held"][1]["client"], "(other)")
+        chained = self.proxy([proxy.endpoint])
+        self.assertNotIn("held", self.report(chained, "top"))
+
+        for call in calls:
+            call.cancel()
+        wait_for(lambda: metric("waiting_calls") == 0, "the queue to empty")
+        self.assertNotIn("Held", tool(proxy.endpoint, "--command-timeout=20s", "top")[1])
+
+    def test_only_root_sees_them(self):
+        users = self.users(kind=cluster.ETCD_34)
+        proxy = self.slow_proxy(users)
+        calls = self.flood(proxy, users.login("app"))
+        self.assertEqual(wait_for(lambda: self.report(proxy, "top").get("held"), "a held client")[0]["kind"], "list")
+        for headers in ({}, users.login("app")):
+            status, text = fetch(proxy.endpoint, "/usage/top", headers)
+            self.assertIn(status, (400, 401, 403))
+            self.assertNotIn("held", text)
+        for call in calls:
+            call.cancel()
 
 
 class DiskUsage(UsageCase):

@@ -83,6 +83,31 @@ TEST(Names, GroupAndEscape) {
   EXPECT_EQ(split_address("unix:/run/a:1").host, "unix");
 }
 
+TEST(HeldClients, AreMergedLimitedAndPrintable) {
+  std::vector<gatehousepb::HeldRow> rows;
+  const auto add = [&](const char* client, const char* kind, uint64_t calls, uint64_t wait_ms) {
+    gatehousepb::HeldRow& row = rows.emplace_back();
+    row.set_client(client);
+    row.set_kind(kind);
+    row.set_calls(calls);
+    row.set_longest_wait_ms(wait_ms);
+  };
+  add("unix", "list", 4, 900);
+  add("\x1b[2J\xff", "write", 6, 10);
+  add("unix", "login", 2, 50);
+  add("10.0.0.1:1", "read", 1, 70);
+  add("unix", "list", 5, 300);
+  gatehousepb::TopResponse response;
+  set_held(response, rows, /*limit=*/2);
+  EXPECT_EQ(to_json(response),
+            R"json({"held":[{"client":"unix","kind":"list","calls":9,"longest_wait_ms":900},)json"
+            R"json({"client":"\\x1b[2J\\xff","kind":"write","calls":6,"longest_wait_ms":10},)json"
+            R"json({"client":"(other)","kind":"","calls":3,"longest_wait_ms":70}],)json"
+            R"json("members":[]})json");
+  set_held(response, {}, /*limit=*/2);
+  EXPECT_EQ(to_json(response), R"({"members":[]})");
+}
+
 TEST(RecentTokens, KeepsThoseInUse) {
   RecentTokens tokens(4);
   tokens.add("busy", "app");
