@@ -4,6 +4,7 @@
 
 #include "etcd/access/credentials.h"
 #include "etcd/errors.h"
+#include "etcd/watch_messages.h"
 
 namespace gatehouse::upstream {
 namespace {
@@ -14,11 +15,15 @@ bool is_safe_to_repeat(const rpc::CallResult& result, const RetryFacts& facts) {
   return result.executed == rpc::Executed::kNo || facts.idempotent;
 }
 
+// etcd can refuse a simple token that another member has just issued. A client of that one member
+// would not notice.
+bool may_try_token_elsewhere(const RetryFacts& facts) {
+  return facts.replayable && facts.simple_etcd_token;
+}
+
 Retry retry_for(const rpc::CallResult& result, const RetryFacts& facts) {
-  // etcd can refuse a simple token that another member has just issued. A client of that one member
-  // would not notice.
   if (etcd::is_invalid_token(result.status.message())) {
-    return facts.replayable && facts.simple_etcd_token ? Retry::kAtUsableMember : Retry::kNone;
+    return may_try_token_elsewhere(facts) ? Retry::kAtUsableMember : Retry::kNone;
   }
   if (!is_safe_to_repeat(result, facts) || !facts.attempts_left) return Retry::kNone;
   // Neither of these is a sign of overload, and a direct client would not have noticed them.
@@ -38,6 +43,11 @@ RetryDecision decide_retry(rpc::CallResult result, const RetryFacts& facts) {
   const bool may_hold = is_safe_to_repeat(result, facts);
   const Retry retry = retry_for(result, facts);
   return {std::move(result), may_hold, retry};
+}
+
+bool should_retry_watch(std::string_view response, const RetryFacts& facts) {
+  return may_try_token_elsewhere(facts) &&
+         etcd::is_auth_error(etcd::parse_watch_response(response).cancel_reason);
 }
 
 }  // namespace gatehouse::upstream

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "common/rpc/client.h"
 
@@ -34,5 +35,9 @@ struct RetryDecision {
 };
 
 RetryDecision decide_retry(rpc::CallResult result, const RetryFacts& facts);
+
+// A watch stream refuses a token in a response instead. Whether this first response of one calls for
+// Retry::kAtUsableMember.
+bool should_retry_watch(std::string_view response, const RetryFacts& facts);
 
 }  // namespace gatehouse::upstream

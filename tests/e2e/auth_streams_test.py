@@ -1,8 +1,10 @@
 #!/usr/bin/env tests/python
 """Streams and tokens at the proxy while authentication or the members change.    auth_streams_test.py [--proxy PROGRAM] [TEST]"""
 
+import contextlib
 import time
 
+from tests.clients import remote_cluster
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD, AuthCase, Code, RpcError, etcd_grpc
 from tests.lib import cluster
@@ -110,6 +112,41 @@ class Tokens:
             self.assertEqual(self.client(endpoint, used).value("/k"), b"v")
             with self.assertRaisesRegex(RpcError, "invalid auth token"):
                 self.client(endpoint, idle).value("/k")
+
+
+@needs_go
+class NewTokens(AuthCase):
+    """Since etcd 3.5.3, a member refuses a simple token until it has applied the login, which may be after the client has the token."""
+
+    def test_every_call_works_right_after_a_login(self):
+        stack = self.enterContext(contextlib.ExitStack())
+        remote = remote_cluster.RemoteCluster(cluster.ETCD_37, self.scratch(), stack, ["--unsafe-no-fsync"])
+        remote.enable_users()
+        message, leader = etcd_grpc.message, self.client(remote.leader().endpoint)
+
+        def log_in():
+            answer = leader.call("/etcdserverpb.Auth/Authenticate", message(f1="app", f2=remote_cluster.PASSWORD))
+            return [("token", etcd_grpc.one(answer.fields, 2).decode())]
+
+        proxy = self.proxy(remote.members.endpoints, "--threads=1")
+        client = self.client(proxy.endpoint)
+        lease = etcd_grpc.one(leader.call(etcd_grpc.GRANT, message(f1=300), log_in()).fields, 2)
+        leader.call("/v3electionpb.Election/Campaign", message(f1="/election", f2=lease, f3="leader"), log_in())
+        wait_for(lambda: support.total(support.metrics(proxy.port), "gatehouse_proxy_upstream_healthy") == 3, "all members")
+        remote.peer_link.shape(40)
+        streams = {"/v3electionpb.Election/Observe": message(f1="/election"), etcd_grpc.KEEP_ALIVE: message(f1=lease)}
+        for _ in range(6):
+            # Open streams make the proxy choose another member for the next.
+            self.assertEqual(client.watch(log_in()).create("/k").reason, "")
+        for path, request in [*streams.items()] * 3:
+            stream = client.stream(path, log_in())
+            stream.send(request)
+            if path != etcd_grpc.KEEP_ALIVE:
+                stream.half_close()
+            self.assertTrue(stream.receive(), (path, stream.error))
+        for _ in range(3):
+            client.range("/k", serializable=True, metadata=log_in())
+            client.call("/v3lockpb.Lock/Lock", message(f1="/lock", f2=lease), log_in())
 
 
 class TokensOfOurs(Tokens, AuthCase):

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "etcd/errors.h"
+#include "proto/rpc.pb.h"
 
 namespace gatehouse::upstream {
 namespace {
@@ -72,6 +73,21 @@ TEST(DecideRetry, RepeatsOnlyWhatCannotTakeEffectTwice) {
   EXPECT_EQ(decide_retry(learner, {}).result.executed, Executed::kNo);
   EXPECT_EQ(decide_retry(learner, {.other_may_vote = false}).result.status.code(),
             learner.status.code());
+}
+
+TEST(RetryWatch, OnlyIfEtcdMayHaveRefusedANewSimpleToken) {
+  const auto retried = [](const char* reason, const RetryFacts& facts) {
+    etcdserverpb::WatchResponse response;
+    response.set_created(true);
+    response.set_cancel_reason(reason);
+    return should_retry_watch(response.SerializeAsString(), facts);
+  };
+  const RetryFacts simple{.simple_etcd_token = true};
+  EXPECT_TRUE(retried("etcdserver: invalid auth token", simple));
+  EXPECT_TRUE(retried("etcdserver: permission denied", simple));
+  EXPECT_FALSE(retried("", simple));
+  EXPECT_FALSE(retried("mvcc: watcher range is empty", simple));
+  EXPECT_FALSE(retried("etcdserver: invalid auth token", {}));
 }
 
 }  // namespace
