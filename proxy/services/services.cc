@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "proxy/services/logins.h"
 #include "proxy/services/member_list.h"
 #include "proxy/services/methods.h"
 #include "proxy/services/observe.h"
@@ -57,6 +58,10 @@ void add_services(rpc::Server& server, upstream::Upstream& upstream, const Optio
     }
     if (rpc.name == "Observe") {
       add_observe(server, upstream, options.limits);
+      continue;
+    }
+    if (rpc.name == "Authenticate") {
+      add_logins(server, upstream, options.limits);
       continue;
     }
     if (rpc.service == "etcdserverpb.KV") {

@@ -31,8 +31,8 @@ class LoginStorm(AuthCase):
 
     def start_logins(self, server, count):
         def received():
-            return support.total(support.metrics(self.member.health_port, "/metrics"), "grpc_server_started_total",
-                                 grpc_method="Authenticate")
+            samples = support.metrics(server.health_port, "/metrics") if server is self.member else support.metrics(server.port)
+            return support.total(samples, "grpc_server_started_total", grpc_method="Authenticate")
 
         expected = received() + count
         method = self.client(server.endpoint).channel.unary_unary("/etcdserverpb.Auth/Authenticate")
