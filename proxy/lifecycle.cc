@@ -181,7 +181,19 @@ void Lifecycle::retire(uint64_t grace_ms, uint64_t then_drain_ms) {
     first.dns_server() == nullptr ? done() : first.dns_server()->retire(done);
   });
   drain_after_grace_ms_ = then_drain_ms;
-  grace_timer_.arm(grace_ms);
+  waves_before_drain_ = grace_ms / kWaveIntervalMs;
+  grace_timer_.arm(grace_ms % kWaveIntervalMs);
+}
+
+void Lifecycle::next_wave() {
+  if (state_ != State::kRetiring) return;
+  if (waves_before_drain_ == 0) return drain(drain_after_grace_ms_);
+  const Wave wave{.later_waves = waves_before_drain_--, .loops = parts_.threads.size()};
+  for (size_t i = 0; i < parts_.threads.size(); ++i) {
+    parts_.threads[i].post(
+        [&each = router(i), wave] { each.end_wave(wave, etcd::errors::kStopped.status()); });
+  }
+  grace_timer_.arm(kWaveIntervalMs);
 }
 
 void Lifecycle::drain(uint64_t deadline_ms) {

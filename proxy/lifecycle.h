@@ -5,8 +5,12 @@
 //       └───── stop() ──> kDraining <─────────────────────────────┘
 //
 // A retiring process accepts no connections but serves the open ones normally, asking each client
-// to reconnect. A draining process ends streams, closes idle connections and finishes the calls in
-// flight. Neither holds a port or a lock, so the next process never waits for it.
+// to reconnect. If it has many streams, it ends them in waves (waves.h). A draining process ends the
+// rest, closes idle connections and finishes the calls in flight. Neither holds a port or a lock, so
+// the next process never waits for it.
+//
+// A restart has no waves: a service manager starts the next process only when this one has exited,
+// so they would prolong the outage, and all clients would still return together.
 //
 // Thread: the main loop's. It stops that loop when nothing is left to do.
 #pragma once
@@ -67,6 +71,7 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   void reload_catalog();
   void release();
   void retire(uint64_t grace_ms, uint64_t then_drain_ms);
+  void next_wave();
   void drain(uint64_t deadline_ms);
   void notify(const std::string& state) const;
   void log_notify_failure(const Status& status) const;
@@ -83,11 +88,12 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   std::optional<agent::Declared> declared_;
   std::string inherited_duties_;
   size_t pending_steps_ = 0;
+  size_t waves_before_drain_ = 0;
   uint64_t drain_after_grace_ms_ = 0;
   uint64_t overlap_until_ms_ = 0;
   uint64_t ready_by_ms_ = 0;
   env::Timer ready_timer_{parts_.loop, [this] { await_dns(); }};
-  env::Timer grace_timer_{parts_.loop, [this] { drain(drain_after_grace_ms_); }};
+  env::Timer grace_timer_{parts_.loop, [this] { next_wave(); }};
   env::Timer catalog_timer_{parts_.loop, [this] { reload_catalog(); }};
   std::optional<env::Watchdog> watchdog_;
 };

@@ -124,6 +124,7 @@ class Route {
   // The proxy is stopping: after a moment, ends watches and waiting Lock and Campaign calls.
   void end_waiting_calls();
 
+  services::WatchService& watches() { return from_mirrors_.watch; }
   gateway::Gateway& rest() { return gateway_; }
   v2keys::Service* v2() { return v2_.get(); }  // null without --enable-v2
   const admin::Context& admin_context() const { return admin_; }

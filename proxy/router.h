@@ -31,6 +31,7 @@
 #include "etcd/access/http_routes.h"
 #include "proxy/process.h"
 #include "proxy/route.h"
+#include "proxy/waves.h"
 
 namespace gatehouse::proxy {
 
@@ -58,6 +59,13 @@ class Router {
     routes_[route]->set_endpoints(endpoints);
   }
 
+  // Ends this wave's share of the streams, whose clients reopen them at the next process.
+  void end_wave(const Wave& wave, const Status& why) {
+    lasting_.end_some(wave.share_of(lasting_.size()), why);
+    for (const auto& route : routes_) {
+      route->watches().stop_some(wave.share_of(route->watches().streams()));
+    }
+  }
   // The proxy is about to end: first what would never end by itself.
   void end_lasting_calls(const Status& why) {
     lasting_.end_all(why);

@@ -1,5 +1,6 @@
 #include "common/rpc/lasting_calls.h"
 
+#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -32,9 +33,11 @@ class LastingCalls::Call final : public ServerHandler {
   }
 
   void end(const Status& why) {
+    ended_ = true;
     call_.finish(why);
     handler_->on_cancel(why);
   }
+  bool ended() const { return ended_; }
   Call* next() const { return next_; }
 
   void on_message(std::string_view message) override { handler_->on_message(message); }
@@ -49,6 +52,7 @@ class LastingCalls::Call final : public ServerHandler {
   const std::unique_ptr<ServerHandler> handler_;
   Call* previous_ = nullptr;
   Call* next_;
+  bool ended_ = false;
 };
 
 LastingCalls::~LastingCalls() { CHECK(first_ == nullptr); }
@@ -65,10 +69,26 @@ void LastingCalls::watch_over(Server& server, bool (*lasts)(std::string_view pat
   });
 }
 
+size_t LastingCalls::size() const {
+  size_t count = 0;
+  for (const Call* call = first_; call != nullptr; call = call->next()) {
+    if (!call->ended()) ++count;
+  }
+  return count;
+}
+
+void LastingCalls::end_some(size_t count, const Status& why) {
+  // A call stays in the list until a later turn drops its handler.
+  for (Call* call = first_; call != nullptr && count > 0; call = call->next()) {
+    if (call->ended()) continue;
+    call->end(why);
+    --count;
+  }
+}
+
 void LastingCalls::end_all(const Status& why) {
   ended_ = why;
-  // A call stays in the list until a later turn drops its handler.
-  for (Call* call = first_; call != nullptr; call = call->next()) call->end(why);
+  end_some(SIZE_MAX, why);
 }
 
 }  // namespace gatehouse::rpc

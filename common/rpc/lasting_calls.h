@@ -5,6 +5,7 @@
 // Thread: the loop's.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string_view>
 
@@ -23,6 +24,10 @@ class LastingCalls {
   // loop only.
   void watch_over(Server& server, bool (*lasts)(std::string_view path));
 
+  // Without those that it has ended.
+  size_t size() const;
+  // Ends up to `count` of them with this status.
+  void end_some(size_t count, const Status& why);
   // Ends them with this status, and those that begin later at once.
   void end_all(const Status& why);
 

@@ -45,6 +45,11 @@ class WatchCall final : public rpc::ServerHandler,
   bool wants_leader() const { return wants_leader_ && sequencer_.open(); }
   const rpc::ServerCall& client() const { return call_; }
   WatchSequencer& sequencer() { return sequencer_; }
+  bool stopping() const { return stopping_; }
+  void prepare_stop() {
+    stopping_ = true;
+    sequencer_.prepare_stop();
+  }
 
   // Lets a member decide on a creation that waits for a probe, which may hang without a leader.
   void forward_creation() {
@@ -223,6 +228,7 @@ class WatchCall final : public rpc::ServerHandler,
   WatchService& service_;
   const bool authenticated_;  // who came with a token
   const bool wants_leader_;
+  bool stopping_ = false;
   const std::list<WatchCall*>::iterator place_;
   std::optional<WatchRequest> pending_;  // waits for a mirror or a permission check
   Mirror* mirror_ = nullptr;             // of a pending creation
@@ -285,14 +291,28 @@ void WatchService::on_mirrors_changed() {
   for (WatchCall* call : calls_) call->sequencer().on_access_changed();
 }
 
-void WatchService::stop() {
-  for (WatchCall* call : calls_) call->sequencer().prepare_stop();
-  stopping_ = true;
+size_t WatchService::streams() const {
+  return calls_.size() - static_cast<size_t>(std::ranges::count_if(calls_, &WatchCall::stopping));
+}
+
+void WatchService::stop_some(size_t count) {
+  for (auto call = calls_.begin(); call != calls_.end() && count > 0; ++call) {
+    if ((*call)->stopping()) continue;
+    (*call)->prepare_stop();
+    --count;
+  }
   stop_timer_.arm(kStopMs);
 }
 
+void WatchService::stop() {
+  stop_some(calls_.size());
+  stopping_ = true;
+}
+
 void WatchService::end_streams() {
-  for (WatchCall* call : calls_) call->sequencer().stop();
+  for (WatchCall* call : calls_) {
+    if (call->stopping()) call->sequencer().stop();
+  }
 }
 
 void WatchService::look_for_leader() {

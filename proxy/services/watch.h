@@ -58,7 +58,11 @@ class WatchService final : private mirror::Reader::Listener {
   ~WatchService();  // after all its calls
 
   void add_to(rpc::Server& server);
-  // Ends all streams within kStopMs, after sending each watcher its resume point.
+  // Without those that it is ending.
+  size_t streams() const;
+  // Ends up to `count` streams within kStopMs, after sending each watcher its resume point.
+  void stop_some(size_t count);
+  // The same for all streams, including those that begin later.
   void stop();
   // An item for each watcher.
   void tell(debug::Part& part) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
@@ -71,7 +72,7 @@ Call::Queued::Queued(Call& call, size_t bytes)
 }
 
 Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
-           rpc::ClientHandler& handler)
+           rpc::ClientHandler& handler, Sender* sender)
     : upstream_(upstream),
       path_(path),
       kind_(kind),
@@ -79,7 +80,8 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
       for_leader_(rpc_ != nullptr && rpc_->for_leader),
       changes_(kind.part_of_lock || may_change_data(rpc_, kind)),
       options_(std::move(options)),
-      handler_(handler) {
+      handler_(handler),
+      sender_(sender) {
   upstream_.retry_budget_.on_call();
   urgent_ = for_leader_;
   const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
@@ -211,6 +213,8 @@ void Call::on_turn() {
 }
 
 void Call::start_attempt(Endpoint& endpoint) {
+  if (sender_ != nullptr)
+    options_.deadline_ms = std::exchange(sender_, nullptr)->before_first_attempt();
   endpoint_ = &endpoint;
   endpoint_->on_call_started(*this);
   if (!kind_.stream || unanswered_ > 0) upstream_.lag_monitor_.schedule_round();
@@ -328,6 +332,7 @@ void Call::on_initial_metadata(const rpc::Metadata& metadata) {
 }
 
 void Call::on_message(std::string_view message) {
+  if (kind_.stream && repeatable_ && retry_watch(message)) return;
   // Members check the token of every call and keep-alive, but not when they send an event.
   if (!kind_.stream || is_keep_alive()) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
@@ -413,6 +418,16 @@ bool Call::retry(Retry way) {
   Endpoint* const again = upstream_.pick(kind_, for_leader_, {});
   if (again != nullptr) start_attempt(*again);
   return again != nullptr;
+}
+
+bool Call::retry_watch(std::string_view response) {
+  if (path_ != client::kWatch.path || !should_retry_watch(response, retry_facts())) return false;
+  tried_.push_back(endpoint_);
+  Endpoint* const next = upstream_.pick(kind_, for_leader_, tried_);
+  if (next == nullptr || !next->usable()) return false;
+  end_attempt(nullptr);
+  start_attempt(*next);
+  return true;
 }
 
 void Call::fail(rpc::CallResult result) {

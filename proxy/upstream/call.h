@@ -43,9 +43,19 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   // A call gives up its place in the queue once its client has delayed the response by this much.
   static constexpr uint64_t kMaxPauseUs = 250'000;
 
-  // As Upstream::start().
+  class Sender {
+   public:
+    // No member has received anything yet. Returns the call's deadline from here on. It may destroy
+    // other calls that have had no attempt.
+    virtual std::optional<uint64_t> before_first_attempt() = 0;
+
+   protected:
+    ~Sender() = default;
+  };
+
+  // As Upstream::start(). `sender` may be null, and must live until it has been called.
   Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
-       rpc::ClientHandler& handler);
+       rpc::ClientHandler& handler, Sender* sender = nullptr);
   ~Call() override;
 
   void send(std::string_view message) override;
@@ -122,6 +132,8 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   // Returns false if no further attempt has been started.
   bool retry(Retry way);
   void fail(rpc::CallResult result);
+  // The same, if `response` is the first of a watch and may refuse a token that is only too new.
+  bool retry_watch(std::string_view response);
   bool spend_retry();
   // Starts an attempt at another member; false if there is none.
   bool repeat(bool usable_only = false);
@@ -135,8 +147,9 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   const etcd::Rpc* const rpc_;  // null for a method that etcd does not have
   const bool for_leader_;
   const bool changes_;  // a write, Lock or Campaign
-  const rpc::CallOptions options_;
+  rpc::CallOptions options_;
   rpc::ClientHandler& handler_;
+  Sender* sender_;  // until the first attempt
 
   Endpoint* endpoint_ = nullptr;  // lives as long as it has calls
   std::unique_ptr<rpc::ClientCall> attempt_;

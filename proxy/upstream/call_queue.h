@@ -24,7 +24,7 @@ class CallQueue final : private env::TurnEndHook {
 
   class Entry : public queue::Ticket {
    public:
-    // The call has waited, and may be sent now. It must not end other calls.
+    // The call has waited, and may be sent now. It may end only calls that have not been sent.
     virtual void on_turn() = 0;
 
    protected:

@@ -18,13 +18,11 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
-from tests.clients import support
+from tests.clients import restart_test, support
 from tests.clients.drivers import CallError
 from tests.clients.neighbor_cases import FIXED, WRITE_CAPACITY, Case
 from tests.clients.neighborhood import Neighborhood, Outcome
 from tests.lib import cluster
-
-LOGINS = r'grpc_server_started_total\{grpc_method="Authenticate"'
 
 
 @dataclasses.dataclass(frozen=True)
@@ -69,17 +67,9 @@ class Runs:
             time.sleep(case.seconds)
             return Figure(client.stop().rate, f"rival waits {1000 * rival.stop().median_s:.0f} ms")
 
-    def _restart(self) -> tuple[int, float]:
-        """Returns the leases that were lost, and the logins at the members."""
-        case = Case("logins", endpoints="leader", bystanders=100, ttl_s=10)
-        with self._neighborhood(case) as neighborhood:
-            bystanders = neighborhood.bystanders()
-            before = neighborhood.count(LOGINS)
-            neighborhood.proxies[0].stop()
-            neighborhood.proxies[0].start()
-            time.sleep(case.ttl_s)
-            logins = neighborhood.count(LOGINS) - before
-            return bystanders.report().lost, logins
+    def _restart(self, way: str) -> tuple[int, float]:
+        with self._neighborhood(restart_test.CASE) as neighborhood:
+            return restart_test.replace_proxy(neighborhood, way)
 
 
 Measure = Callable[[Runs, str], Figure | None]  # on a route
@@ -112,8 +102,8 @@ def failed_probes(run: Outcome) -> float:
     return 100 * run.health.count(False) / max(len(run.health), 1)
 
 
-def after_restart(index: int) -> Measure:
-    return lambda runs, route: Figure(runs.restart()[index]) if route == "proxy" else None
+def after_restart(way: str, index: int) -> Measure:
+    return lambda runs, route: Figure(runs.restart(way)[index]) if route == "proxy" else None
 
 
 CASES = {name: dataclasses.replace(case, bystanders=12) for name, case in {
@@ -139,8 +129,8 @@ ROWS = {
        for name, case in PATIENT.items()},
     "rival-puts": beside_rival("puts", 64, 500),
     "rival-writes": beside_rival("writes", 16, 32),
-    "restart-logins": Row("logins", after_restart(1), at_most=30),
-    "restart-leases": Row("lost of 100", after_restart(0), at_most=0),
+    **{f"{way}-logins": Row("logins", after_restart(way, 1), at_most=30) for way in restart_test.WAYS},
+    **{f"{way}-leases": Row("lost of 100", after_restart(way, 0), at_most=0) for way in restart_test.WAYS},
     "memory-lists": Row("MB in a member", of(CASES["lists"], lambda run: run.member_memory / 1e6), at_most=300),
     **{f"health-{name}": Row("% failed", of(FIXED[f"patient-{name}"], failed_probes), at_most=0)
        for name in ("pages", "current-pages")},

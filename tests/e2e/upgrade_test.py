@@ -9,6 +9,7 @@ import socket
 import subprocess
 
 from tests.e2e import support
+from tests.e2e.auth_support import Code, etcd_grpc
 from tests.e2e.upgrade_support import UpgradeCase, connection_to, request, resolves, running
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
@@ -174,6 +175,26 @@ class Upgrade(UpgradeCase):
         support.get(self.port, "/app/key")
         self.stop()
         self.assertIn(b"saved by the new process", b"".join(file.read_bytes() for file in (self.home / "mirrors").iterdir()))
+
+    def test_many_streams_end_in_waves(self):
+        users = self.users(enabled=False)
+        self.configure(users, threads=1, drain_timeout="4s")
+        self.start()
+        client = self.client(f"127.0.0.1:{self.port}")
+        renewal = etcd_grpc.message(f1=client.grant(300))
+        watches, renewals = [client.watch() for _ in range(130)], [client.stream(etcd_grpc.KEEP_ALIVE) for _ in range(130)]
+        for watch, stream in zip(watches, renewals, strict=True):
+            stream.send(renewal)
+            self.assertTrue(watch.create("/k").created and stream.receive())
+        kinds, seen = ([watch.stream for watch in watches], renewals), set()
+
+        def all_ended():
+            seen.add(ended := tuple(sum(stream.error is not None for stream in kind) for kind in kinds))
+            return ended == (130, 130)
+        self.upgrade()
+        wait_for(all_ended, "the streams to end")
+        self.assertIn((65, 65), seen)
+        self.assertEqual({stream.error.code() for kind in kinds for stream in kind}, {Code.UNAVAILABLE})
 
     def test_listeners_follow_the_configuration(self):
         users = self.users()

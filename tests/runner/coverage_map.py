@@ -105,7 +105,7 @@ ROWS = {
     "proxy/options": f"{FLAGS} e2e/routes",
     "proxy/registration": SERVICES,
     "proxy/services": f"{REQUEST_PATH} e2e/*mirror* e2e/proxy_* e2e/watch_contract e2e/auth_streams e2e/auth_changes* e2e/revoked_watches "
-                      "e2e/upstreams conformance/cluster-mirror-*",
+                      "e2e/upstreams e2e/login_storm conformance/cluster-mirror-*",
     "proxy/queue": f"{REQUEST_PATH} clients/neighbors-brief clients/comparison-brief",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "

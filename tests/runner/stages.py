@@ -75,7 +75,7 @@ STAGES = {
     ), packages=("clients", "node"), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
     "network": Stage("client libraries during faults, proxied against direct clients, and clusters with DNS names, firewalls and delay",
-                     (r"clients/(scenarios|endurance|comparison|neighbors|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
+                     (r"clients/(scenarios|endurance|comparison|neighbors|restart|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
                      needs=(ETCD_37, *DRIVERS)),
     "compatibility": Stage("a rolling upgrade from the latest release, its recording, and set-ups of earlier releases", (
         r"compatibility/(?!differences$).*", r"e2e/(stolen_host|released_setups)",
