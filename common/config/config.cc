@@ -49,9 +49,10 @@ std::string doubt_about_text(const std::string& text) {
     return "is not a switch, so true and false are taken as names";
   if (text.starts_with("~/")) return "begins with ~, which is not expanded; give the full path";
   // Also $NAME and $(NAME), but not the dollar sign that ends the name of a Windows share.
-  const size_t dollar = text.find('$');
-  if (dollar != std::string::npos &&
-      text.find_first_of("{(ABCDEFGHIJKLMNOPQRSTUVWXYZ", dollar) == dollar + 1) {
+  const auto begins_variable = [](char first, char next) {
+    return first == '$' && (next == '{' || next == '(' || (next >= 'A' && next <= 'Z'));
+  };
+  if (std::ranges::adjacent_find(text, begins_variable) != text.end()) {
     return "contains $, but variables are not expanded";
   }
   return "";

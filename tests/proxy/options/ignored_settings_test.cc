@@ -53,6 +53,7 @@ TEST(IgnoredSettings, InTheFileAreRefused) {
            {"endpoints: http://a:1\ncert: c\nkey: k", "despite --cert; use https://"},
            {"defaults: &d {namespace: /a/}", ":1: defaults: unknown key"},
            {"namespace: /$(TEAM)/", "variables are not expanded"},
+           {"namespace: share$/${TEAM}", "variables are not expanded"},
            {"namespace: $TEAM", "variables are not expanded"},
            {"", " is empty; restore its settings"},
            {"# generated\n", " is empty; restore its settings"},
