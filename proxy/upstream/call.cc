@@ -36,7 +36,11 @@ bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
 queue::Ending ending_of(const rpc::CallResult* result, bool complete) {
   if (complete) return queue::Ending::kAnswered;
   if (result == nullptr) return queue::Ending::kAbandoned;
-  if (result->executed == rpc::Executed::kNo) return queue::Ending::kOther;
+  // A quick refusal would pass for a short delay, although the member is overloaded.
+  if (result->executed == rpc::Executed::kNo ||
+      etcd::errors::kTooManyRequests.matches(result->status)) {
+    return queue::Ending::kOther;
+  }
   // A member that reports a timeout has not dropped the work either.
   if (result->status.code() == StatusCode::kDeadlineExceeded ||
       etcd::errors::kTimedOut.matches(result->status)) {
