@@ -67,7 +67,7 @@ spec:
             - {name: GATEHOUSE_PROXY_LISTEN_ADDR, value: "[::]:23790"}
             - {name: GATEHOUSE_PROXY_METRICS_ADDR, value: "http://[::]:23791"}  # probes have no client certificate
             - {name: GATEHOUSE_PROXY_ENDPOINTS_AUTO_SYNC_INTERVAL, value: 15s}  # finds added members
-            - {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: 256MiB}  # at most half of the memory limit
+            - {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: 128MiB}  # at most a quarter of the memory limit
             - {name: GATEHOUSE_PROXY_DATA_DIR, value: /var/lib/gatehouse-proxy}
             - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "https://gatehouse-proxy.$(NAMESPACE).svc:23790"}
             # Toward the members.

@@ -41,7 +41,7 @@ member:
 
 proxy:
   enabled: false  # one on each node
-  memory: 512Mi  # the limit; mirrors may use half of it
+  memory: 512Mi  # the limit; mirrors may use a quarter of it
   cpu: 100m
   env: {}  # further GATEHOUSE_PROXY_* variables
   podAnnotations: {}

@@ -264,7 +264,8 @@ void Translator::mirrors() {
   options_.mirror_max_bytes = settings_.uint64("mirror-max-bytes");
   doubt_memory_size("mirror-max-bytes");
   if (options_.mirror_max_bytes == 0) {
-    options_.mirror_max_bytes = std::min(uint64_t{1} << 30, env::available_memory_bytes() / 2);
+    // The two accounts of client memory take a third each.
+    options_.mirror_max_bytes = std::min(uint64_t{1} << 30, env::available_memory_bytes() / 4);
   }
   options_.mirror_dir = settings_.string("mirror-dir");
   const bool serves_dns = program_ == nullptr && !settings_.string("dns-addr").empty();

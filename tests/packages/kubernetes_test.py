@@ -82,7 +82,7 @@ class Manifests(workloads.Case):
         budget, limit = (int(re.fullmatch(r"(\d+)MiB?", size)[1]) for size in (
             self.proxy.container.environment["GATEHOUSE_PROXY_MIRROR_MAX_BYTES"],
             self.proxy.spec["resources"]["limits"]["memory"]))
-        self.assertLessEqual(2 * budget, limit)
+        self.assertLessEqual(4 * budget, limit)
         ids = self.grow_and_repair("plaintext")
         for ordinal in (4, 3):
             self.apply("plaintext", replicas=ordinal)

@@ -4,7 +4,7 @@
 - {name: GATEHOUSE_PROXY_LISTEN_ADDR, value: "[::]:23790"}
 - {name: GATEHOUSE_PROXY_METRICS_ADDR, value: "http://[::]:23791"}  # probes have no client certificate
 - {name: GATEHOUSE_PROXY_ADVERTISE_CLIENT_URL, value: "{{ if .Values.tls.enabled }}https://{{ end }}{{ include "gatehouse.name" . }}-proxy.{{ .Release.Namespace }}.svc:23790"}
-- {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: {{ div (include "gatehouse.mebibytes" .Values.proxy.memory) 2 }}MiB}
+- {name: GATEHOUSE_PROXY_MIRROR_MAX_BYTES, value: {{ div (include "gatehouse.mebibytes" .Values.proxy.memory) 4 }}MiB}
 - {name: GATEHOUSE_PROXY_DATA_DIR, value: /var/lib/gatehouse-proxy}
 {{- if .Values.tls.enabled }}
 - {name: GATEHOUSE_PROXY_CERT, value: /etc/gatehouse/proxy/tls.crt}
