@@ -228,6 +228,7 @@ void ServerStreamCall::send(std::string_view message) {
     begin_message(message.size(), message.size(), /*compressed=*/false);
     stream_.send_body(message);
   }
+  window_bytes_ = client_memory::over_budget() ? http::ServerStream::kLowWater : kSendWindow;
   if (!can_send()) blocked_ = true;
 }
 
@@ -294,6 +295,7 @@ void ServerStreamCall::compress_part(std::string_view bytes, bool last) {
 
 void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
   if (state_ == State::kFinished) return;
+  const bool resumable = !one_request() && status.code() == StatusCode::kUnavailable;
   if (state_ == State::kOpen) {
     http::Headers& headers = scratch_headers();
     set_response_head(headers, subtype_);
@@ -301,7 +303,7 @@ void ServerStreamCall::finish(const Status& status, const Metadata& trailing) {
     append_metadata(headers, trailing);
     stream_.send_head(200, headers);
     stream_.send_end();
-  } else if (inside_message_ && find(trailing, kRetryPushbackKey)) {
+  } else if (inside_message_ && (resumable || find(trailing, kRetryPushbackKey))) {
     stream_.abort(http::ErrorCode::kRefusedStream);
   } else if (status.ok() && trailing.empty()) {
     stream_.send_end(kOkTrailers);
@@ -361,8 +363,12 @@ bool ServerStreamCall::end_with_error(const Status& why) {
   if (inbound_.incomplete_bytes() > client_memory::max_request_bytes()) {
     status = client_memory::request_too_large();
   }
+  // The dropped output may begin in the middle of a message. See retry_pushback.h.
+  inside_message_ = inside_message_ || inbound_.incomplete_bytes() == 0;
   if (state_ != State::kFinished) {
     fail(status);
+  } else if (inside_message_ && !one_request()) {
+    stream_.abort(http::ErrorCode::kRefusedStream);
   } else {
     http::Headers& trailers = scratch_headers();
     append_status(trailers, status);

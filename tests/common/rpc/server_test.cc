@@ -523,6 +523,29 @@ TEST_F(ServerTest, CanSendFollowsWhatWaits) {
   EXPECT_EQ(probe_.log, Log({"can send"})) << "once for each stall";
 }
 
+// grpc-go reports trailers after a truncated message as "Internal: unexpected EOF".
+TEST_F(ServerTest, AStreamWhoseOutputWasDroppedIsReset) {
+  start("/test.Echo/Chat");
+  probe_.call->send("x");
+  EXPECT_TRUE(handler_->end_with_error(resource_exhausted("no memory")));
+  EXPECT_TRUE(stream_.aborted);
+}
+
+TEST_F(ServerTest, AStreamThatBecomesUnavailableWithinAMessageIsReset) {
+  start("/test.Echo/Chat");
+  probe_.call->send_part("x", 1);
+  probe_.call->finish(unavailable("the member has failed"));
+  EXPECT_TRUE(stream_.aborted);
+}
+
+TEST_F(ServerTest, AUnaryCallWhoseOutputWasDroppedIsNotRepeated) {
+  start();
+  probe_.call->send("x");
+  EXPECT_TRUE(handler_->end_with_error(resource_exhausted("no memory")));
+  EXPECT_FALSE(stream_.aborted);
+  EXPECT_EQ(stream_.grpc_status(), "8");
+}
+
 // One byte at a time: the same calls, the same answers.
 TEST_F(ServerTest, AnyChunking) {
   probe_.on_message = [](ServerCall& call, std::string_view m) {
