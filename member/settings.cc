@@ -6,6 +6,7 @@
 #include "common/env/resource_limits.h"
 #include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
+#include "etcd/gateway/refusal.h"
 #include "etcd/stall_timeout.h"
 
 namespace gatehouse::member {
@@ -132,6 +133,8 @@ httpio::HttpServerOptions client_server_options(const Options& options) {
   // An idle client that ignores GOAWAY must not delay a restart.
   out.connection.drain_idle_ms = 500;
   out.connection.stall_timeout = etcd::StallTimeout{ms(options.response_stall_timeout)};
+  out.connection.refuse = gateway::refuse_request;
+  out.connection.is_watch = gateway::is_watch_path;
   return out;
 }
 

@@ -14,6 +14,7 @@
 #include "common/tls/file_metrics.h"
 #include "common/tls/reload_log.h"
 #include "common/tls/self_signed.h"
+#include "etcd/gateway/refusal.h"
 #include "etcd/stall_timeout.h"
 #include "proxy/discovery/discovery.h"
 
@@ -228,6 +229,8 @@ httpio::HttpServerOptions server_options(const Options& options) {
   server.connection.keepalive_interval_ms = ms(options.keepalive_interval);
   server.connection.keepalive_timeout_ms = ms(options.keepalive_timeout);
   server.connection.stall_timeout = etcd::StallTimeout{ms(options.response_stall_timeout)};
+  server.connection.refuse = gateway::refuse_request;
+  server.connection.is_watch = gateway::is_watch_path;
   return server;
 }
 

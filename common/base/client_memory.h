@@ -70,8 +70,9 @@ class Hold {
   size_t bytes_ = 0;
 };
 
-// Memory that lasts as long as its client wants: watchers and open streams. Nothing can be gained
-// by waiting for it, so it is counted apart, against a maximum of the same size.
+// Memory that lasts as long as its client wants: connections, open streams and watchers. Nothing
+// can be gained by waiting for it, so it is counted apart, against a maximum of the same size.
+// standing_memory.h decides who may use it.
 class StandingHold {
  public:
   StandingHold() = default;

@@ -13,6 +13,7 @@
 #include "common/http/http1_parser.h"
 #include "common/http/http1_request.h"
 #include "common/http/http1_writer.h"
+#include "common/http/idle_time.h"
 #include "common/http/send_buffer.h"
 
 namespace gatehouse::http {
@@ -119,7 +120,7 @@ class Http1ServerSession final : public Http1Server,
   bool aborted_ = false;
   bool enforces_memory_ = false;
   bool overflowed_ = false;
-  uint64_t idle_ms_ = 0;
+  IdleTime idle_;
   size_t unconsumed_ = 0;
   size_t discarded_ = 0;
 
@@ -189,7 +190,7 @@ void Http1ServerSession::on_message_body(std::string_view bytes) {
   if (listening()) {
     unconsumed_ += bytes.size();
     handler_->on_body(bytes);
-    if (!tunnel_) idle_ms_ = 0;
+    if (!tunnel_) idle_.reset();
     if (enforces_memory_ && incomplete_request_bytes() > client_memory::kSmallBytes &&
         !client_memory::has_room_for_requests()) {
       refuse(429, client_memory::refusal_of_request(incomplete_request_bytes()).message());
@@ -239,11 +240,10 @@ void Http1ServerSession::send_body(std::string_view bytes) {
 }
 
 void Http1ServerSession::report_backlogs(const Delivery& delivery, std::vector<Backlog>& out) {
-  if (!may_have_backlog() || delivery.advanced_toward(UINT64_MAX)) idle_ms_ = 0;
+  if (!may_have_backlog() || delivery.advanced_toward(UINT64_MAX)) idle_.reset();
   if (!may_have_backlog()) return;
-  out.push_back({this, request_.path, held_bytes(), idle_ms_, writer_.started() && !writer_.ended(),
-                 overflowed_});
-  idle_ms_ += delivery.elapsed_ms;
+  out.push_back({this, request_.path, held_bytes(), idle_.report(delivery.elapsed_ms),
+                 writer_.started() && !writer_.ended(), overflowed_});
 }
 
 void Http1ServerSession::cancel_exchange(const Status& why) {
@@ -332,7 +332,7 @@ void Http1ServerSession::end_exchange() {
   above_low_water_ = false;
   unconsumed_ = 0;
   discarded_ = 0;
-  idle_ms_ = 0;
+  idle_.reset();
   writer_.reset();
   parser_.next();
 }

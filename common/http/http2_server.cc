@@ -8,10 +8,12 @@
 #include "common/base/client_memory.h"
 #include "common/base/limit.h"
 #include "common/base/request_memory.h"
+#include "common/base/standing_memory.h"
 #include "common/http/fields.h"
 #include "common/http/http2.h"
 #include "common/http/http2_core.h"
 #include "common/http/http2_stream.h"
+#include "common/http/idle_time.h"
 #include "common/http/request_rules.h"
 
 namespace gatehouse::http {
@@ -62,7 +64,7 @@ class Http2ServerStream final : public Http2Stream,
   // False once the request is none: the stream is reset then.
   bool keeps_rules();
   bool accepts_body() const { return open_for_sending() && !bodyless_ && !overflowed_; }
-  bool admit();
+  void charge_memory();
   void check_response_memory();
   void check_request_memory();
   void cancel_exchange(const Status& why) override;
@@ -81,7 +83,7 @@ class Http2ServerStream final : public Http2Stream,
   bool interleaved_ = false;
   bool bodyless_ = false;  // HEAD, 204, 304: what the handler sends as body is dropped
   bool overflowed_ = false;
-  uint64_t idle_ms_ = 0;
+  IdleTime idle_;
   client_memory::StandingHold memory_;
   client_memory::Hold short_body_;  // what BodyQueue does not count
   client_memory::Hold unread_;      // of the request, once the windows are too wide to bound it
@@ -178,17 +180,13 @@ bool Http2ServerStream::notify_when_sent() {
   return true;
 }
 
-bool Http2ServerStream::admit() {
-  constexpr size_t kFreeStreams = 256;
-  constexpr size_t kStreamBytes = 2048;  // with its call and handler
-  if (!session_.enforces_memory_ || session_.active_streams() <= kFreeStreams) return true;
-  const size_t bytes = kStreamBytes + field_bytes_;
-  if (!client_memory::StandingHold::has_room(bytes) || !client_memory::has_room(0)) {
-    count_reached(Limit::kClientMemory);
-    return false;
-  }
-  memory_.set(bytes);
-  return true;
+// The charge stays while the object waits for another request, so reusing it changes nothing.
+void Http2ServerStream::charge_memory() {
+  constexpr size_t kStreamBytes = 4096;  // with its buffers
+  constexpr size_t kStepBytes = 1024;
+  constexpr size_t kCopiesOfFields = 3;  // here, in the call, and in a forwarded call
+  if (!session_.enforces_memory_) return;
+  memory_.set(kStreamBytes + kCopiesOfFields * (field_bytes_ / kStepBytes * kStepBytes));
 }
 
 // The handler is running, so it is canceled only after the next report.
@@ -212,7 +210,7 @@ void Http2ServerStream::check_request_memory() {
   if (core_.wide_request_windows_) unread_.set(unconsumed_);
   const size_t bytes = handler_->incomplete_request_bytes();
   if (bytes > 0) {
-    idle_ms_ = 0;
+    idle_.reset();
     session_.may_have_backlog_ = true;
   }
   if (bytes + unread_.bytes() > client_memory::kSmallBytes &&
@@ -226,16 +224,15 @@ void Http2ServerStream::report_backlog(const Delivery& delivery, std::vector<Bac
   const size_t bytes = waiting() + (listening() ? handler_->incomplete_request_bytes() : 0);
   if (bytes == 0 && !overflowed_) {
     short_body_.set(0);
-    idle_ms_ = 0;
+    idle_.reset();
     return;
   }
   // A stream whose window is open only waits for its turn on the connection.
   const bool in_line =
       waiting() > 0 && nghttp2_session_get_stream_remote_window_size(core_.session(), id_) > 0;
-  if (delivery.advanced_toward(in_line ? core_.data_end_offset_ : data_end_offset_)) idle_ms_ = 0;
-  out.push_back(
-      {this, request_.path, bytes, idle_ms_, head_given_ && open_for_sending(), overflowed_});
-  idle_ms_ += delivery.elapsed_ms;
+  if (delivery.advanced_toward(in_line ? core_.data_end_offset_ : data_end_offset_)) idle_.reset();
+  out.push_back({this, request_.path, bytes, idle_.report(delivery.elapsed_ms),
+                 head_given_ && open_for_sending(), overflowed_});
 }
 
 void Http2ServerStream::cancel_exchange(const Status& why) {
@@ -308,7 +305,7 @@ void Http2ServerStream::on_fields_end(bool end_stream) {
   if (request_.authority.empty()) {
     if (const auto host = request_.headers.get("host")) request_.authority = *host;
   }
-  if (!admit()) return reset_silently(ErrorCode::kRefusedStream);
+  charge_memory();
   handler_ = session_.handler().on_request(*this);
   CHECK(handler_ != nullptr);
 }
@@ -332,6 +329,7 @@ void Http2ServerStream::on_writable() {
 
 void Http2ServerStream::on_closed(const Abort* abort) {
   unread_.set(0);
+  if (!client_memory::fits_below(client_memory::Mark::kSpareStreams)) bulky_ = true;
   if (handler_ == nullptr) return;
   if (abort != nullptr) handler_->on_abort(*abort);
   handler_.reset();
@@ -367,7 +365,6 @@ void Http2ServerStream::submit() {
 
 void Http2ServerStream::recycle() {
   Http2Stream::recycle();
-  memory_.set(0);
   rules_ = RequestRules();
   request_.method.clear();
   request_.path.clear();
@@ -384,7 +381,7 @@ void Http2ServerStream::recycle() {
   bodyless_ = false;
   short_body_.set(0);
   overflowed_ = false;
-  idle_ms_ = 0;
+  idle_.reset();
 }
 
 std::unique_ptr<Http2Server> make_http2_server(SessionHost& host, RequestHandler& handler,

@@ -32,6 +32,10 @@ class ConnectionLog final : public ServerObserver {
     LOG_WARN_LIMITED(logger_, "canceled a request that was waiting for its client",
                      {"remote-addr", peer.address}, {"path", path}, {"error", why.message()});
   }
+  void on_no_memory(const env::PeerInfo& peer, const Status& why) override {
+    LOG_WARN_LIMITED(logger_, "refused a client for lack of memory", {"remote-addr", peer.address},
+                     {"error", why.message()});
+  }
   void on_accept_paused(const Status& why) override {
     LOG_WARN_LIMITED(logger_, "not accepting connections for a moment", {"error", why.message()});
   }

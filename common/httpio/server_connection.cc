@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/standing_memory.h"
 #include "common/httpio/server_worker.h"
 
 namespace gatehouse::httpio {
@@ -23,6 +24,7 @@ ServerConnection::ServerConnection(ServerWorker& worker, std::unique_ptr<env::By
 ServerConnection::~ServerConnection() = default;
 
 void ServerConnection::start() {
+  add_fixed_memory(kSocketBytes);
   stream_->start(*this);
   set_timer();
 }
@@ -42,7 +44,11 @@ std::unique_ptr<http::StreamHandler> ServerConnection::on_request(http::ServerSt
   head_since_ms_ = 0;
   idle_since_ms_ = 0;
   if (retired_ && http2_ == nullptr) session_->drain();
-  return worker_.handler_->on_request(stream);
+  const Status admitted = admit(stream.request());
+  if (admitted.ok()) return worker_.handler_->on_request(stream);
+  refused_ = true;
+  if (worker_.observer_ != nullptr) worker_.observer_->on_no_memory(stream_->peer(), admitted);
+  return options_.refuse(stream, admitted);
 }
 
 // ---- what the stream tells
@@ -122,6 +128,7 @@ void ServerConnection::begin_session(net::Protocol protocol) {
     http1_ = static_cast<http::Http1Server*>(session_.get());
     head_since_ms_ = now_ms();
   }
+  add_fixed_memory(http2_ != nullptr ? kHttp2Bytes : kHttp1Bytes);
   if (options_.stall_timeout) {
     backlogs_ = http2_ != nullptr ? static_cast<http::BacklogReporter*>(http2_) : http1_;
     backlogs_->enforce_client_memory();
@@ -140,6 +147,11 @@ void ServerConnection::feed(std::string_view bytes) {
   const uint64_t requests_before = worker_.counters_.requests.load(std::memory_order_relaxed);
   session_->feed(bytes);
   if (state_ != State::kServing) return;
+  // Even a refused request takes memory until its client has read the refusal.
+  if (std::exchange(refused_, false) && stream_->unsent() > kMaxUnsentBytes &&
+      !client_memory::fits_below(client_memory::Mark::kMaximum)) {
+    return evict();
+  }
   note_progress(requests_before);
   set_pause();
   // Flow control, acknowledgements and the end of the session are not all told by wake().
@@ -196,6 +208,7 @@ void ServerConnection::flush(size_t bytes) {
   }
   flushing_ = false;
   written_bytes_ += written;
+  update_memory();
   if (has_backlog()) {
     unsent_.set(std::max(unsent_.bytes(), stream_->unsent()));
     worker_.slow_clients_.add(*this);
@@ -300,6 +313,7 @@ void ServerConnection::destroy() {
   if (state_ == State::kClosed) return;
   state_ = State::kClosed;
   unsent_.set(0);
+  memory_.set(0);
   timer_.cancel();
   worker_.remove(*this);
 }

@@ -9,7 +9,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -63,6 +65,12 @@ struct ServerConnectionOptions {
   uint64_t drain_idle_ms = 0;
   // If set, the connections are subject to SlowClients and to the maximum of client memory.
   StallTimeout stall_timeout;
+  // If set, the connections and their requests are charged to the standing account
+  // (standing_memory.h), and this answers the requests that do not fit.
+  std::unique_ptr<http::StreamHandler> (*refuse)(http::ServerStream&, const Status&) = nullptr;
+  // Whether a path, without its query, opens an endless stream that its client can resume. Those
+  // are the first to be refused or canceled when memory is short.
+  bool (*is_watch)(std::string_view path) = nullptr;
   // Closes HTTP/2 connections before the first frame.
   bool refuse_http2 = false;
 };
@@ -146,6 +154,20 @@ class ServerConnection final : private http::SessionHost,
   void fail_handshake(const Status& why);
   void destroy();
 
+  // Memory: server_memory.cc. The sizes are the measured growth of the heap, rounded up.
+  static constexpr size_t kSocketBytes = 1536;
+  static constexpr size_t kTlsBytes = size_t{48} * 1024;
+  static constexpr size_t kHttp1Bytes = size_t{5} * 1024;
+  static constexpr size_t kHttp2Bytes = size_t{34} * 1024;
+  static constexpr size_t kRequestBytes = 2048;  // its HTTP/2 stream and watchers charge themselves
+  // May make this connection temporary, and evict others.
+  void add_fixed_memory(size_t bytes);
+  void end_temporary();
+  void update_memory();
+  Status admit(const http::RequestHead& request);
+  bool is_watch(std::string_view path) const;
+  void evict();
+
   // Deadlines: one timer, armed for the earliest; a later deadline waits until it fires.
   static constexpr uint64_t kNever = UINT64_MAX;
   static uint64_t deadline_after(uint64_t start_ms, uint64_t limit_ms);  // limit 0: never
@@ -183,6 +205,12 @@ class ServerConnection final : private http::SessionHost,
   uint64_t delivered_bytes_ = 0;  // at the last report
   uint64_t blocked_ms_ = 0;       // for how long the stream has not got rid of any output
   client_memory::Hold unsent_;
+
+  client_memory::StandingHold memory_;
+  size_t fixed_bytes_ = 0;  // the part of memory_ that is not for requests
+  size_t requests_ = 0;     // admitted and open; may lag behind their ends
+  bool refused_ = false;    // a request of the current input
+  std::optional<std::list<ServerConnection*>::iterator> temporary_;  // in the worker's list
 
   uint64_t state_deadline_ms_;  // of every state but kServing
   uint64_t head_since_ms_ = 0;  // kServing, HTTP/1: a request head is under way; else 0

@@ -25,6 +25,8 @@ class ServerObserver {
   // See SlowClients.
   virtual void on_request_canceled(const env::PeerInfo& /*peer*/, std::string_view /*path*/,
                                    const Status& /*why*/) {}
+  // A request was refused, or a connection closed, for lack of memory.
+  virtual void on_no_memory(const env::PeerInfo& /*peer*/, const Status& /*why*/) {}
   // On the listener's thread: accepting rests (out of descriptors, or too many connections).
   virtual void on_accept_paused(const Status& why) { static_cast<void>(why); }
   // On the listener's thread: a certificate file changed and was loaded, or could not be.

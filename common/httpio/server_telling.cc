@@ -69,6 +69,7 @@ void ServerConnection::begin_handshake() {
   Result<std::unique_ptr<tls::Session>> session = tls::Session::create(std::move(tls_));
   if (!session.ok()) return fail_handshake(session.status());
   state_ = State::kHandshaking;
+  add_fixed_memory(kTlsBytes);
   auto stream = std::make_unique<net::TlsStream>(worker_.executor_, std::move(stream_),
                                                  *std::move(session), std::move(first_bytes_));
   std::string().swap(first_bytes_);

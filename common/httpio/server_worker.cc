@@ -30,6 +30,7 @@ ServerWorker::ServerWorker(env::Executor& executor, std::unique_ptr<http::Reques
       }) {}
 
 ServerWorker::~ServerWorker() {
+  keep_temporary_connections();
   for (const auto& connection : connections_) note_end(*connection);
   TrafficCounters::add(counters_.connections_closed, connections_.size());
 }
@@ -95,6 +96,7 @@ void ServerWorker::write_bulk() {
 void ServerWorker::remove(ServerConnection& connection) {
   if (std::exchange(connection.has_bulk_, false)) std::erase(bulk_, &connection);
   slow_clients_.remove(connection);
+  connection.end_temporary();
   const size_t slot = connection.slot_;
   std::unique_ptr<ServerConnection> removed = std::move(connections_[slot]);
   if (slot + 1 != connections_.size()) {

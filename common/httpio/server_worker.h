@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
@@ -66,6 +67,11 @@ class ServerWorker final : private env::TurnEndHook {
   void write_bulk();
   void on_turn_end() override { write_bulk(); }
 
+  // Temporary connections: server_memory.cc
+  void keep_temporary_connections();
+  // Frees up to `bytes` if they exceed their share. Never closes the newest.
+  void evict_temporary_connections(size_t bytes);
+
   // The connection goes at the end of the turn.
   void remove(ServerConnection& connection);
   void note_end(const ServerConnection& connection);
@@ -80,6 +86,8 @@ class ServerWorker final : private env::TurnEndHook {
   // What a turn's write is gathered in: connections write one after the other.
   std::string output_;
   std::vector<std::unique_ptr<ServerConnection>> connections_;
+  // Those that began when memory was short, oldest first.
+  std::list<ServerConnection*> temporary_;
   std::deque<ServerConnection*> bulk_;  // the next to write first
   bool writing_bulk_ = false;
   env::Timer bulk_timer_;  // the rest, in the next turn

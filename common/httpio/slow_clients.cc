@@ -14,6 +14,8 @@ namespace {
 constexpr uint64_t kUrgentSweepMs = 5;
 // A short hiccup must not cost a client its small responses.
 constexpr uint64_t kHiccupMs = 1000;
+// So few cannot be what fills the memory, and a healthy watcher's hiccup is among the shortest.
+constexpr size_t kFewStalledWatches = 16;
 
 uint64_t pressure_timeout_ms() {
   const size_t held = client_memory::held_bytes();
@@ -51,14 +53,19 @@ void SlowClients::schedule() {
     urgent_ = false;
     timer_.arm(kSweepMs);
   }
-  if (pressure_timeout_ms() == 0 && !std::exchange(urgent_, true)) timer_.arm(kUrgentSweepMs);
+  if (pressure_timeout_ms() != UINT64_MAX && !std::exchange(urgent_, true)) {
+    timer_.arm(kUrgentSweepMs);
+  }
 }
 
 void SlowClients::sweep() {
   // A pause of this process is not held against its clients.
   const uint64_t elapsed_ms = std::min(executor_.now_ms() - interval_began_ms_, 2 * kSweepMs);
-  for (const Candidate& candidate : collect(elapsed_ms)) {
-    const Status why = judge(candidate);
+  const std::vector<Candidate> candidates = collect(elapsed_ms);
+  auto stalled_watches = static_cast<size_t>(std::ranges::count_if(candidates, is_stalled_watch));
+  for (const Candidate& candidate : candidates) {
+    const Status why = judge(candidate, stalled_watches);
+    if (is_stalled_watch(candidate)) --stalled_watches;
     if (why.ok()) continue;
     if (observer_ != nullptr) {
       observer_->on_request_canceled(candidate.connection->stream_->peer(),
@@ -98,9 +105,19 @@ std::vector<SlowClients::Candidate> SlowClients::collect(uint64_t elapsed_ms) co
   return candidates;
 }
 
-Status SlowClients::judge(const Candidate& candidate) const {
+bool SlowClients::is_stalled_watch(const Candidate& candidate) {
+  return candidate.backlog.idle_ms > 0 &&
+         candidate.connection->is_watch(without_query(candidate.backlog.target));
+}
+
+// `stalled_watches` counts this candidate and those after it.
+Status SlowClients::judge(const Candidate& candidate, size_t stalled_watches) const {
   const http::Backlog& backlog = candidate.backlog;
   if (backlog.overflowed) return client_memory::cancellation();
+  if (stalled_watches > kFewStalledWatches && is_stalled_watch(candidate) &&
+      !client_memory::has_room(client_memory::max_bytes() / 4)) {
+    return client_memory::cancellation();
+  }
   const uint64_t timeout_ms = backlog.producing ? stall_timeout_(without_query(backlog.target)) : 0;
   if (timeout_ms != 0 && backlog.idle_ms > timeout_ms) {
     count_reached(Limit::kResponseTime);

@@ -6,6 +6,9 @@
 // - A response that is still being produced has the stall timeout of its path.
 // - Once client memory is half full, every exchange has a timeout that shrinks as it fills.
 //
+// Hundreds of stalled watches can fill the memory faster than any timeout. Above three quarters,
+// they are therefore canceled at once, the longest stall first, until only a few are left.
+//
 // Thread: the executor's.
 #pragma once
 
@@ -49,7 +52,8 @@ class SlowClients {
   void schedule();
   void sweep();
   std::vector<Candidate> collect(uint64_t elapsed_ms) const;
-  Status judge(const Candidate& candidate) const;
+  static bool is_stalled_watch(const Candidate& candidate);
+  Status judge(const Candidate& candidate, size_t stalled_watches) const;
 
   env::Executor& executor_;
   const StallTimeout stall_timeout_;

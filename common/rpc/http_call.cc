@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/standing_memory.h"
 #include "common/http/error_code.h"
 #include "common/rpc/framing.h"
 #include "common/rpc/wire.h"
@@ -33,6 +34,16 @@ size_t window_for_distance(const http::ClientStream& stream) {
 uint64_t burst_ms(const http::ClientStream& stream) {
   constexpr uint64_t kMaxRoundTripMs = 10'000;
   return 3 * std::min(stream.round_trip_ms(), kMaxRoundTripMs) + 50;
+}
+
+// A stream keeps its window for life, and the server fills it as soon as the reader stalls.
+bool reserve_window(client_memory::StandingHold& window, size_t bytes) {
+  if (client_memory::over_budget() ||
+      !client_memory::fits_below(client_memory::Mark::kWideWindows, bytes - window.bytes())) {
+    return false;
+  }
+  window.set(bytes);
+  return true;
 }
 
 // A message that is received whole is copied on its way to the client.
@@ -262,7 +273,7 @@ void HttpCall::widen_window() {
   } else if (in_parts_) {
     window_ = client_memory::try_hold(bytes);
     if (window_ == nullptr) return;
-  } else if (client_memory::over_budget()) {
+  } else if (!reserve_window(grown_window_, bytes)) {
     return;
   }
   window_bytes_ = bytes;
@@ -277,12 +288,7 @@ void HttpCall::grow_window() {
   consumed_bytes_ = 0;
   const size_t bytes = std::min(4 * window_bytes_, window_for_distance(*stream_));
   if (bytes <= window_bytes_ || took_ms / 2 > stream_->round_trip_ms()) return;
-  const size_t left_for_watchers = client_memory::max_bytes() / 8 * 7;
-  if (client_memory::over_budget() ||
-      !client_memory::StandingHold::has_room(bytes - grown_window_.bytes() + left_for_watchers)) {
-    return;
-  }
-  grown_window_.set(bytes);
+  if (!reserve_window(grown_window_, bytes)) return;
   window_bytes_ = bytes;
   stream_->widen_window(bytes);
 }

@@ -2,7 +2,8 @@
 //
 // grpc-go ignores the trailers after a truncated message, and reports Internal. A ServerCall that
 // is finished there with this trailer is therefore reset with REFUSED_STREAM, which every gRPC
-// client retries or reports as Unavailable. Use it only for calls that change nothing.
+// client retries or reports as Unavailable. Use it only for calls that change nothing. A
+// stream of requests that ends there with Unavailable is reset even without the trailer.
 #pragma once
 
 #include <string_view>

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/limit.h"
+#include "common/base/standing_memory.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::watch {
@@ -16,8 +17,11 @@ constexpr std::string_view kDuplicateReason =
     "mvcc: duplicate watch ID provided on the WatchStream";
 constexpr std::string_view kTooManyReason = "too many watchers on one stream";
 
+// What a watcher takes in the group's index. The limit of a stream leaves it out.
+constexpr size_t kIndexBytes = 256;
+
 size_t bytes_of(const etcd::WatchedRange& range) {
-  return WatchStream::kWatcherBytes + range.key.size() + range.end.size();
+  return WatchStream::kWatcherBytes + kIndexBytes + range.key.size() + range.end.size();
 }
 
 }  // namespace
@@ -54,11 +58,12 @@ void WatchStream::create(WatchRequest request) {
   range->end = std::move(request.end);
   if (request.start < 0) return refuse(etcd::errors::kCompacted.text);
   if (range->view().empty()) return refuse(kEmptyRangeReason);
-  if (memory_.bytes() + bytes_of(*range) > kMaxWatcherBytes) {
+  const size_t bytes = bytes_of(*range);
+  if (memory_.bytes() + bytes > kMaxWatcherBytes + (watchers_.size() + 1) * kIndexBytes) {
     count_reached(Limit::kWatchers);
     return refuse(kTooManyReason);
   }
-  if (!client_memory::StandingHold::has_room(bytes_of(*range))) {
+  if (!client_memory::fits_below(client_memory::mark_for_watcher(bytes, watchers_.size()), bytes)) {
     count_reached(Limit::kWatchers);
     return refuse(etcd::kNoMemoryForWatcher);
   }
@@ -73,7 +78,7 @@ void WatchStream::create(WatchRequest request) {
   made->stream = this;
   made->id = request.watch_id;
   made->start = request.start;
-  memory_.set(memory_.bytes() + bytes_of(*range));
+  memory_.set(memory_.bytes() + bytes);
   made->range = std::move(range);
   made->shape = request.shape;
   made->fragment = request.fragment;

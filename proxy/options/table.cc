@@ -333,7 +333,7 @@ OptionList mirrors() {
        .default_text = "0",
        .group = group,
        .help = "memory limit for all mirrors; a mirror that would exceed it is dropped; 0 means "
-               "1GiB, or half of the available memory if that is less"},
+               "1GiB, or a quarter of the available memory if that is less"},
       {.name = "max-stale",
        .type = Type::kDuration,
        .default_text = "0",

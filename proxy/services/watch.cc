@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/base/client_memory.h"
 #include "common/base/limit.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
@@ -146,7 +145,7 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   void create(WatchRequest message) {
-    if (!client_memory::StandingHold::has_room(WatchSequencer::watcher_bytes(message.create))) {
+    if (!sequencer_.has_memory_for(message.create)) {
       count_reached(Limit::kWatchers);
       return sequencer_.refuse_for_memory();
     }

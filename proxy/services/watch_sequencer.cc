@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/check.h"
+#include "common/base/standing_memory.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
 
@@ -14,12 +15,21 @@ WatchSequencer::WatchSequencer(Host& host, rpc::ServerCall& call, mirror::Reader
       call_(call),
       reader_(reader),
       output_(call, [this] { resume(); }),
-      members_(*this, call, output_, upstream, reader.metrics(), limits) {}
+      members_(*this, call, output_, upstream, reader.metrics(), limits) {
+  constexpr size_t kStreamBytes = 6144;  // with a member's stream
+  stream_memory_.set(kStreamBytes);
+}
 
 // The range is kept by the stream, and again by the mirror's index or for the member's stream.
 size_t WatchSequencer::watcher_bytes(const WatchCreate& request) {
-  constexpr size_t kFixedBytes = 512;
+  constexpr size_t kFixedBytes = 704;
   return kFixedBytes + 4 * (request.key.size() + request.range_end.size());
+}
+
+bool WatchSequencer::has_memory_for(const WatchCreate& request) const {
+  const size_t bytes = watcher_bytes(request);
+  const size_t watchers = slots_.size() + queue_.size();
+  return client_memory::fits_below(client_memory::mark_for_watcher(bytes, watchers), bytes);
 }
 
 int64_t WatchSequencer::Slot::last_seen() const {

@@ -80,7 +80,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   WatchSequencer(Host& host, rpc::ServerCall& call, mirror::Reader& reader,
                  upstream::Upstream& upstream, UpstreamLimits limits);
 
-  static size_t watcher_bytes(const WatchCreate& request);
+  bool has_memory_for(const WatchCreate& request) const;
 
   // --- The client's requests. Each is answered from here.
   // Whether there is room for another request.
@@ -186,6 +186,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void on_member_finished(const rpc::CallResult& result) override;
 
   // Watchers: watch_sequencer.cc
+  static size_t watcher_bytes(const WatchCreate& request);
   bool has_forwarded() const { return slots_.size() > mirrored_; }
   void submit(const Queued& request);
   void run(const Queued& request, bool was_queued);
@@ -229,6 +230,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   Host& host_;
   rpc::ServerCall& call_;
   mirror::Reader& reader_;
+  client_memory::StandingHold stream_memory_;  // beyond that of any other request
   bool open_ = true;
   bool stopping_ = false;
   std::map<int64_t, Slot> slots_;

@@ -9,8 +9,11 @@ import contextlib
 import gzip
 import http.client
 import json
+import os
+import resource
 import socket
 import struct
+import threading
 import time
 
 import grpc
@@ -19,13 +22,17 @@ from tests.e2e import h2, support
 from tests.e2e.greedy_readers_test import WATCH, messages_of
 from tests.e2e.large_responses_test import LIST, LIST_IN_TXN, MB, REST_LIST, PausedCall, metric, pairs, port_of, range_in
 from tests.e2e.small_servers import FORWARDING, HEAP_BYTES, SmallServers
+from tests.lib import cluster
 from tests.lib.cluster import wait_for
-from tests.lib.etcd_grpc import RANGE, TXN, Answer, message
+from tests.lib.etcd_grpc import RANGE, TXN, Answer, fields, message
 from tests.lib.relay import Relay
 
 HELD = "gatehouse_client_memory_bytes"
 PUT = "/etcdserverpb.KV/Put"
 GRPC = [("content-type", "application/grpc"), ("te", "trailers")]
+KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
+TIGHT_BYTES = 256 << 20
+REFUSED_STREAM = 7
 
 
 def refusals(server):
@@ -38,7 +45,9 @@ class ClientMemory(SmallServers):
         return sock
 
     def assert_serves_and_recovers(self, server, sockets, before=0):
-        wait_for(lambda: refusals(server) > before, "requests to be canceled")
+        # Unread lists keep their places in a proxy's queue, so the others wait there and never fill the memory.
+        wait_for(lambda: refusals(server) > before or metric(server, "gatehouse_proxy_queue_waiting_calls", kind="list") > 5_900,
+                 "requests to be canceled or held")
         client = self.client(server.endpoint)
         client.put("small", "v")
         wait_for(lambda: metric(server, HELD) < HEAP_BYTES / 4, "room for other clients")
@@ -173,6 +182,110 @@ class ClientMemory(SmallServers):
                     body += frame[3] if frame[0] == h2.DATA else b""
                 self.assertEqual(struct.unpack(">BI", body[:5]), (compressed, len(body) - 5))
                 self.assertTrue(pairs(Answer(gzip.decompress(body[5:]) if compressed else body[5:]).kvs) == data)
+
+
+class ExcessOfOneApplication(SmallServers):
+    """The servers really have only TIGHT_BYTES, and abort if they allocate more."""
+
+    def tight_servers(self, *proxy_flags):
+        _, hard = limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if 0 < hard < 15_000:
+            self.skipTest(f"15,000 descriptors are needed, {hard} are allowed")
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        large = self.start_member("--unsafe-no-fsync")
+        with cluster.data_limit(TIGHT_BYTES):
+            return self.proxy([large.endpoint], "--threads=2", *proxy_flags), self.start_member("--unsafe-no-fsync")
+
+    def connect(self, server):
+        self.addCleanup((sock := support.connect(port_of(server))).close)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # no TIME_WAIT
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection = h2.Connection(sock)
+        connection.send(h2.frame(h2.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
+        return connection
+
+    def stream(self, client, path, request):
+        """The responses of a stream that stays open."""
+        self.addCleanup((done := threading.Event()).set)
+
+        def requests():
+            yield request
+            done.wait()
+
+        self.addCleanup((call := client.channel.stream_stream(path)(requests(), 120)).cancel)
+        return call
+
+    def watch(self, client, request=LIST):
+        self.assertTrue(fields(next(call := self.stream(client, WATCH, message(f1=request)))).get(3))
+        return call
+
+    def assert_spares_others(self, server, flood):
+        client = self.client(server.endpoint)
+        client.call("/etcdserverpb.Lease/LeaseGrant", message(f1=600, f2=7))
+        earlier = self.watch(client)
+        flood(server)
+        self.assertGreater(metric(server, "gatehouse_limits_reached_total", limit="watchers"), 0)
+        self.assertEqual(cluster.http_get(port_of(server), "/health")[0], 200)
+        self.assertEqual(support.try_post(port_of(server), "/v3/lease/keepalive", {"ID": 7}, 20)[0], 200)
+        self.assertEqual(fields(next(self.stream(client, KEEP_ALIVE, message(f1=7))))[3], [600])
+        later = self.watch(client)
+        client.put("/k/a", "v")
+        self.assertEqual([len(fields(next(each))[11]) for each in (earlier, later)], [1, 1])
+
+    def test_thousands_of_connections(self):
+        def flood(server):
+            for i in range(7_000):
+                connection = self.connect(server)
+                connection.send(h2.grpc_request(1, WATCH, message(f1=message(f1=f"/other/{i}")), end=False))
+                self.assertIsNotNone(connection.read_until(h2.HEADERS))
+            status, body = support.try_post(port_of(server), "/v3/watch", {"create_request": REST_LIST}, 20)
+            self.assertEqual(status, 429)
+            self.assertIn("too many connections, streams and watchers", str(body))
+
+        for server in self.tight_servers():
+            with self.subTest(server.name):
+                self.assert_spares_others(server, flood)
+
+    def test_thousands_of_watch_streams(self):
+        def flood(server):
+            connection = self.connect(server)
+            for first in range(0, 32_000, 200):
+                connection.send(b"".join(h2.grpc_request(2 * i + 1, WATCH, message(f1=message(f1=f"/other/{i}")), end=False)
+                                         for i in range(first, first + 200)))
+                for _ in range(200):
+                    self.assertIsNotNone(connection.read_until(h2.HEADERS))
+            self.assertTrue(support.RestWatch(port_of(server), "/new").created["result"]["created"])
+
+        for server in self.tight_servers():
+            with self.subTest(server.name):
+                self.assert_spares_others(server, flood)
+
+    def test_hundreds_of_stalled_watchers(self):
+        proxy, _ = self.tight_servers(FORWARDING)  # as with watches that no mirror can serve
+        ends = set()
+        for watchers, size, puts in ((200, MB, 6), (500, 300_000, 10), (500, 20_000, 80)):
+            with self.subTest(watchers=watchers, size=size):
+                client = self.client(proxy.endpoint)
+                healthy = self.watch(client)
+                stalled = [self.connect(proxy) for _ in range(watchers)]
+                for connection in stalled:
+                    connection.send(h2.grpc_request(1, WATCH, message(f1=LIST), end=False))
+                    connection.read_until(h2.DATA)
+                for _ in range(puts):
+                    client.put("/k/a", os.urandom(size))
+                    self.assertEqual(len(fields(next(healthy))[11]), 1)
+                wait_for(lambda: metric(proxy, HELD) <= TIGHT_BYTES / 6, "the account to be at most half full")
+                healthy.cancel()
+                for connection in stalled:
+                    connection.send(h2.frame(h2.PING, 0, 0, bytes(8)))
+                    while (frame := connection.read())[:2] != (h2.PING, h2.ACK):
+                        if frame[0] in (h2.HEADERS, h2.RST_STREAM):
+                            ends.add((frame[0], frame[3]))
+                    connection.sock.close()
+                wait_for(lambda: metric(proxy, HELD) == 0, "the account to be empty")
+        # Go clients report this as Unavailable, and trailers after a truncated message as Internal.
+        self.assertEqual(ends, {(h2.RST_STREAM, struct.pack(">I", REFUSED_STREAM))})
 
 
 if __name__ == "__main__":

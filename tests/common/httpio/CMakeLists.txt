@@ -1,5 +1,5 @@
 gatehouse_test(test_common_httpio_server
-  SOURCES server_connection_test.cc server_test.cc server_tls_test.cc slow_clients_test.cc
+  SOURCES server_connection_test.cc server_memory_test.cc server_test.cc server_tls_test.cc slow_clients_test.cc
   DEPS common_httpio tls_test_certificates PkgConfig::nghttp2)
 gatehouse_test(test_common_httpio_client
   SOURCES client_connection_test.cc

@@ -20,6 +20,7 @@ class SlowClientsTest : public ::testing::Test {
   static ServerConnectionOptions options() {
     ServerConnectionOptions options;
     options.stall_timeout = [](std::string_view path) { return path == "/list" ? 1000 : 0; };
+    options.is_watch = [](std::string_view path) { return path == "/watch"; };
     return options;
   }
 
@@ -44,7 +45,7 @@ class SlowClientsTest : public ::testing::Test {
   }
 
   SimServer server_{options()};
-  std::array<TestCall, 8> calls_;
+  std::array<TestCall, 64> calls_;
   size_t started_ = 0;
   Http2Peer peer_{server_.sim, server_.connect()};
 };
@@ -71,6 +72,27 @@ TEST_F(SlowClientsTest, TheLongestIdleMakesRoomAndNeverLooksComplete) {
   EXPECT_TRUE(oldest.abort.has_value());
   EXPECT_EQ(server_.handler.alive(), 4U);
   EXPECT_LE(client_memory::held_bytes(), 8 * kMiB);
+}
+
+TEST_F(SlowClientsTest, ManyStalledWatchesMakeRoomAtOnceAndInOrder) {
+  constexpr size_t kWatches = 60;
+  client_memory::configure({kMiB, 128 * kMiB});
+  for (size_t i = 0; i < kWatches; ++i) {
+    start_paused("/watch");
+    server_.sim.advance(10);
+  }
+  server_.sim.advance(20);
+  EXPECT_LE(client_memory::held_bytes(), 96 * kMiB);
+  const size_t canceled = kWatches - server_.handler.alive();
+  EXPECT_GT(canceled, 0U);
+  for (size_t i = 0; i < kWatches; ++i) EXPECT_EQ(calls_.at(i).over(), i < canceled) << i;
+}
+
+TEST_F(SlowClientsTest, AWatchersHiccupIsNotBlamedForTheMemoryOfOthers) {
+  const client_memory::Hold others(11 * kMiB);
+  const TestCall& watch = start_paused("/watch");
+  server_.sim.advance(500);
+  EXPECT_FALSE(watch.over());
 }
 
 TEST_F(SlowClientsTest, AResponseWithoutRoomIsRefused) {
