@@ -1,6 +1,7 @@
 #include "proxy/upstream/call.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "etcd/client/methods.h"
@@ -26,6 +27,9 @@ Status with_members_code(const Status& status) {
   }
   return status;
 }
+
+// The memory of all calls of the process that wait for their turn.
+std::atomic<size_t> queued_bytes{0};
 
 // Callers that repeat or resume a read or a stream by themselves also pass Repeat::kNever.
 bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
@@ -70,10 +74,13 @@ Call::Queued::Queued(Call& call, size_t bytes)
                  call.refuse(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
                }),
       memory(bytes) {
+  queued_bytes += bytes;
   const uint64_t now_ms = call.upstream_.executor().now_ms();
   if (call.options_.deadline_ms)
     deadline.arm(std::max(*call.options_.deadline_ms, now_ms) - now_ms);
 }
+
+Call::Queued::~Queued() { queued_bytes -= memory.bytes(); }
 
 Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOptions options,
            rpc::ClientHandler& handler, Sender* sender)
@@ -198,7 +205,8 @@ bool Call::enter_queue() {
   }
   // Half of the memory is left for the clients that do not wait.
   const size_t bytes = held_bytes();
-  if (client_memory::has_room(bytes + client_memory::max_bytes() / 2)) {
+  if (queued_bytes + bytes <= client_memory::max_bytes() / 2 &&
+      client_memory::has_room_for_requests()) {
     queued_ = std::make_unique<Queued>(*this, bytes);
   } else {
     refuse(client_memory::refusal());

@@ -96,6 +96,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
 
   struct Queued {
     Queued(Call& call, size_t bytes);
+    ~Queued();
 
     env::Timer deadline;
     client_memory::Hold memory;

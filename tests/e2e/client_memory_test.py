@@ -46,7 +46,7 @@ class ClientMemory(SmallServers):
 
     def assert_serves_and_recovers(self, server, sockets, before=0):
         # Unread lists keep their places in a proxy's queue, so the others wait there and never fill the memory.
-        wait_for(lambda: refusals(server) > before or metric(server, "gatehouse_proxy_queue_waiting_calls", kind="list") > 5_900,
+        wait_for(lambda: refusals(server) > before or metric(server, "gatehouse_proxy_queue_waiting_calls", kind="list") > 1_000,
                  "requests to be canceled or held")
         client = self.client(server.endpoint)
         client.put("small", "v")
