@@ -53,12 +53,13 @@ void Unary::propose_write(apply::Kind kind, size_t extra_bytes) {
 }
 
 void Unary::propose_in_turn(const apply::Request& request) {
-  proposal_ = context_.lane.propose(request, [turn = write_turn_](apply::Outcome outcome) {
+  auto done = [turn = write_turn_](apply::Outcome outcome) {
     turn->reservation.reset();
     if (turn->call == nullptr) return;
     turn->call->proposal_ = 0;
     turn->call->on_outcome(std::move(outcome));
-  });
+  };
+  proposal_ = context_.lane.propose(request, std::move(done), call_.deadline_ms());
 }
 
 Status Unary::for_client(const Status& status) const {

@@ -117,10 +117,11 @@ class Unary : public rpc::ServerHandler, private RequestLog::Finishing {
     request.body = body;
     proposed_ = true;
     if (write_turn_ != nullptr) return propose_in_turn(request);
-    proposal_ = context_.lane.propose(request, [this](apply::Outcome outcome) {
+    auto done = [this](apply::Outcome outcome) {
       proposal_ = 0;
       on_outcome(std::move(outcome));
-    });
+    };
+    proposal_ = context_.lane.propose(request, done, call_.deadline_ms());
   }
   virtual void on_outcome(apply::Outcome outcome) {
     if (!outcome.status.ok()) return fail(outcome.status);

@@ -57,7 +57,7 @@ Lane::Lane(env::Executor& executor, const Options& options, RequestIds& ids,
 
 Lane::~Lane() = default;
 
-uint64_t Lane::propose(apply::Request request, Done done) {
+uint64_t Lane::propose(apply::Request request, Done done, std::optional<uint64_t> deadline_ms) {
   request.id = ids_.next(options_.index);
   const uint64_t id = request.id;
   if (batch_.proposals.empty()) turn_us_ = executor_.now_us();
@@ -93,11 +93,21 @@ uint64_t Lane::propose(apply::Request request, Done done) {
     refuse_later(id, too_large());
     return id;
   }
+  batch_.writes.push_back(
+      {options_.index, id, payload.size(), allowed_ms(request.kind, deadline_ms)});
   batch_.proposals.push_back(std::move(payload));
   batch_.last_id = id;
   last_proposed_ = id;
   executor_.at_turn_end(*this);
   return id;
+}
+
+uint64_t Lane::allowed_ms(apply::Kind kind, std::optional<uint64_t> deadline_ms) const {
+  if (kind != apply::Kind::kPut && kind != apply::Kind::kDeleteRange && kind != apply::Kind::kTxn) {
+    return WriteBacklog::kNeverRefused;
+  }
+  if (!deadline_ms) return options_.timeout_ms;
+  return std::min(options_.timeout_ms, *deadline_ms - std::min(*deadline_ms, executor_.now_ms()));
 }
 
 void Lane::cancel(uint64_t id) { proposals_.erase(id); }
@@ -177,6 +187,10 @@ void Lane::on_turn_end() {
 }
 
 void Lane::on_answers(std::vector<Answer> answers) { settle(std::move(answers), true); }
+
+void Lane::on_refused(const std::vector<uint64_t>& ids) {
+  for (const uint64_t id : ids) refuse_later(id, too_many_requests());
+}
 
 void Lane::settle(std::vector<Answer> answers, bool applied) {
   const uint64_t now_us = executor_.now_us();

@@ -27,6 +27,7 @@
 #include "member/replica/metrics.h"
 #include "member/replica/progress.h"
 #include "member/replica/request_ids.h"
+#include "member/replica/write_backlog.h"
 
 namespace gatehouse::replica {
 
@@ -42,6 +43,8 @@ struct LaneBatch {
   std::vector<raft::Payload> proposals;
   uint64_t last_id = 0;      // of the proposals
   uint64_t read_ticket = 0;  // reads up to this one are asked for; 0: none
+  // One for each proposal, until the replica has admitted them.
+  std::vector<WriteBacklog::Write> writes{};
 };
 
 class Lane final : private env::TurnEndHook {
@@ -66,8 +69,11 @@ class Lane final : private env::TurnEndHook {
 
   // Proposes and tells the outcome: when it was applied here, or an error after which it may have
   // been, or may yet be (kUnavailable, etcd's time-outs). Refused at once - from a later turn -
-  // when it is too large or too much waits to be applied. The id is for cancel().
-  uint64_t propose(apply::Request request, Done done);
+  // when it is too large or too much waits to be applied. A put, delete or transaction is also
+  // refused if it could not be replicated within the request timeout, or by `deadline_ms` on the
+  // executor's clock (write_admission.h). The id is for cancel().
+  uint64_t propose(apply::Request request, Done done,
+                   std::optional<uint64_t> deadline_ms = std::nullopt);
   // Whoever asked has gone. The proposal goes on.
   void cancel(uint64_t id);
 
@@ -108,6 +114,8 @@ class Lane final : private env::TurnEndHook {
 
   // From the replica, by tasks on this executor.
   void on_answers(std::vector<Answer> answers);
+  // These were not proposed, because the backlog is too long.
+  void on_refused(const std::vector<uint64_t>& ids);
   void on_read(uint64_t up_to_ticket);
   // Another leader's term has begun, and of the proposals up to this one those that have no outcome
   // by now went to a leader before it: lost most likely, though the old leader, if it lives, may
@@ -150,6 +158,7 @@ class Lane final : private env::TurnEndHook {
   void arm_timer();
   Status timed_out(uint64_t since_ms) const;
   void refuse_later(uint64_t id, Status why);
+  uint64_t allowed_ms(apply::Kind kind, std::optional<uint64_t> deadline_ms) const;
 
   env::Executor& executor_;
   const Options options_;

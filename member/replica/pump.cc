@@ -387,6 +387,7 @@ void Pump::handle(raft::Ready ready) {
     CHECK(ready.committed.empty());
     progress_.is_learner = core_->is_learner();
   }
+  if (!ready.entries.empty()) handler_.on_appended(ready.entries);
   if (ready.persist_sequence != 0) write(ready);
   if (prompt_commits_ && lazy_state_ && progress_.is_leader && !core_->is_sole_voter()) {
     write_aside(wal::Batch());

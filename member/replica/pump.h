@@ -51,6 +51,8 @@ class PumpHandler : public ReadHandler {
   // After the progress says so.
   virtual void on_soft_state(const raft::SoftState& before, const raft::SoftState& now) = 0;
   virtual void on_tick() = 0;
+  // These entries have reached the log, and are not durable yet.
+  virtual void on_appended(const std::vector<raft::Entry>& /*entries*/) {}
   // The lane's proposals up to this id, as far as they have no outcome yet: see Lane::on_lost().
   virtual void on_lost(size_t lane, uint64_t up_to_id) = 0;
   // The leader knows that this member acknowledged entries up to `acknowledged`, beyond the end of

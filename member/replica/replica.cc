@@ -72,6 +72,7 @@ Replica::Replica(env::Executor& executor, env::BackgroundPool& background,
       member_id_(member_id),
       timeout_ms_(request_timeout_ms(options)),
       ids_(member_id, host.unix_ms(), lanes + 1),
+      admission_(lanes + 1),
       ports_(lanes + 1),
       removal_timer_(executor, [this] { end_removed(kRemovedText); }) {}
 
@@ -137,6 +138,16 @@ void Replica::wire(env::FileSystem& files, Storage& storage, std::unique_ptr<raf
 
 Result<raftpb::ConfState> Replica::change_configuration(const raftpb::ConfChangeV2& change) {
   return pump_->apply_conf_change(change);
+}
+
+void Replica::on_entry_applied(const raft::Entry& entry) {
+  admission_.unapplied().on_entry(entry.data.size());
+  host_.on_entry_applied(entry);
+}
+
+void Replica::on_applied(uint64_t index) {
+  admission_.unapplied().end_batch(executor_.now_us());
+  pump_->on_applied(index);
 }
 
 void Replica::on_term_began(uint64_t term) {
@@ -248,19 +259,55 @@ std::unique_ptr<Lane> Replica::make_lane(env::Executor& executor, size_t index) 
   options.election_timeout_ms = options_.tick_ms * options_.election_ticks;
   options.metrics = &options_.metrics;
   const bool here = &executor == &executor_;
-  auto lane = std::make_unique<Lane>(executor, options, ids_, progress_, [this, here](LaneBatch batch) {
-    if (here) {
-      if (pump_ != nullptr) pump_->submit(std::move(batch));  // which turns at the end of this turn
-      return;
-    }
-    executor_.post([this, batch = std::move(batch)]() mutable {
-      if (pump_ != nullptr) pump_->submit(std::move(batch));
-    });
-  });
+  auto lane =
+      std::make_unique<Lane>(executor, options, ids_, progress_, [this, here](LaneBatch batch) {
+        if (here) return submit(std::move(batch));  // the pump turns at the end of this turn
+        executor_.post([this, batch = std::move(batch)]() mutable { submit(std::move(batch)); });
+      });
   const MutexLock lock(ports_mutex_);
   owned_ports_.push_back(std::make_unique<Port>(Port{&executor, lane.get()}));
   ports_[index].store(owned_ports_.back().get(), std::memory_order_release);
   return lane;
+}
+
+void Replica::submit(LaneBatch batch) {
+  if (pump_ == nullptr) return;
+  CHECK(batch.writes.size() == batch.proposals.size());
+  const uint64_t now_us = batch.writes.empty() ? 0 : executor_.now_us();
+  const size_t members = pump_->core().tracker().members().size();
+  std::vector<uint64_t> refused;
+  size_t admitted = 0;
+  for (size_t i = 0; i < batch.writes.size(); ++i) {
+    if (admission_.admit(batch.writes[i], progress_.is_leader, members, now_us)) {
+      std::swap(batch.proposals[admitted++], batch.proposals[i]);
+    } else {
+      refused.push_back(batch.writes[i].id);
+    }
+  }
+  batch.proposals.resize(admitted);
+  batch.writes.clear();
+  if (!refused.empty()) refuse(batch.lane, std::move(refused));
+  pump_->submit(std::move(batch));
+}
+
+void Replica::on_appended(const std::vector<raft::Entry>& entries) {
+  WriteBacklog& forwarded = admission_.forwarded();
+  if (forwarded.empty()) return;
+  for (const raft::Entry& entry : entries) {
+    forwarded.on_entry(entry.data.size());
+    if (entry.type != raft::EntryType::kNormal) continue;
+    const std::optional<apply::Request> request = apply::parse_request(entry.data.view());
+    if (!request) continue;
+    if (const auto lane = ids_.lane_of(request->id)) forwarded.on_own_write(*lane, request->id);
+  }
+  forwarded.end_batch(executor_.now_us());
+}
+
+void Replica::refuse(size_t lane, std::vector<uint64_t> ids) {
+  const Port* port = ports_[lane].load(std::memory_order_acquire);
+  if (port == nullptr || stopped_) return;
+  if (port->executor == &executor_) return port->lane->on_refused(ids);
+  port->executor->post([lane = port->lane, ids = std::move(ids)] { lane->on_refused(ids); });
 }
 
 uint64_t Replica::pending_proposals() const {
@@ -280,6 +327,7 @@ uint64_t Replica::failed_proposals() const {
 }
 
 void Replica::answer(size_t lane, std::vector<Answer> answers) {
+  for (const Answer& each : answers) admission_.unapplied().on_own_write(lane, each.id);
   const Port* port = ports_[lane].load(std::memory_order_acquire);
   if (port == nullptr || stopped_) return;
   if (port->executor == &executor_) return port->lane->on_answers(std::move(answers));

@@ -33,6 +33,7 @@
 #include "member/replica/pump.h"
 #include "member/replica/snapshotter.h"
 #include "member/replica/storage.h"
+#include "member/replica/write_admission.h"
 
 namespace gatehouse::replica {
 
@@ -146,8 +147,8 @@ class Replica final : private ApplyHandler,
 
   // ApplyHandler
   Result<raftpb::ConfState> change_configuration(const raftpb::ConfChangeV2& change) override;
-  void on_applied(uint64_t index) override { pump_->on_applied(index); }
-  void on_entry_applied(const raft::Entry& entry) override { host_.on_entry_applied(entry); }
+  void on_applied(uint64_t index) override;
+  void on_entry_applied(const raft::Entry& entry) override;
   void on_term_began(uint64_t term) override;
   void on_conf_change(uint64_t id, const Status& status) override;
   void on_unsupported(const Status& why) override { host_.on_fatal(why); }
@@ -160,6 +161,7 @@ class Replica final : private ApplyHandler,
   // PumpHandler
   void on_soft_state(const raft::SoftState& before, const raft::SoftState& now) override;
   void on_tick() override;
+  void on_appended(const std::vector<raft::Entry>& entries) override;
   void on_log_truncated(uint64_t acknowledged) override;
   bool may_have_lost_entries() const override { return !duties_->published(); }
   void on_lost(size_t lane, uint64_t up_to_id) override;
@@ -176,6 +178,9 @@ class Replica final : private ApplyHandler,
   bool is_leader() override { return progress_.is_leader; }
   void compact(int64_t revision, std::function<void(const Status&)> done) override;
 
+  // Passes a lane's batch to the pump, without the writes that are refused.
+  void submit(LaneBatch batch);
+  void refuse(size_t lane, std::vector<uint64_t> ids);
   bool learner_ready(uint64_t id) const;
   void record_snapshot(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t compact_to);
   bool log_held();
@@ -194,6 +199,7 @@ class Replica final : private ApplyHandler,
   DiskMonitor disk_monitor_{progress_, options_.election_ticks, logger_};
   FileMonitor file_monitor_{executor_, background_, progress_, logger_};
   RequestIds ids_;
+  WriteAdmission admission_;
 
   struct Port {
     env::Executor* executor = nullptr;

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/limit.h"
 #include "tests/common/sim/executor.h"
 
 namespace gatehouse::replica {
@@ -212,6 +213,41 @@ TEST_F(LaneTest, ABacklogLeavesRoomForRevocationsCompactionsAndAlarms) {
   for (const Kind kind : {Kind::kTxn, Kind::kDeleteRange, Kind::kLeaseGrant}) {
     EXPECT_FALSE(proposes(kind, kMaxApplyBacklog + 1));
   }
+}
+
+TEST_F(LaneTest, OnlyWritesOfKeysCanBeRefusedForTheirDeadline) {
+  using enum apply::Kind;
+  executor_.advance(100);
+  const auto allowed_ms = [&](apply::Kind kind, std::optional<uint64_t> deadline_ms) {
+    lane_.propose(
+        {.kind = kind}, [](const apply::Outcome&) {}, deadline_ms);
+    lane_.flush();
+    return batches_.back().writes.at(0).allowed_ms;
+  };
+  const uint64_t now = executor_.now_ms();
+  for (const apply::Kind kind : {kPut, kDeleteRange, kTxn}) {
+    EXPECT_EQ(allowed_ms(kind, now + 1000), 1000U);
+    EXPECT_EQ(allowed_ms(kind, now - 1), 0U);
+    EXPECT_EQ(allowed_ms(kind, now + 2 * kTimeoutMs), kTimeoutMs);
+    EXPECT_EQ(allowed_ms(kind, std::nullopt), kTimeoutMs);
+  }
+  for (const apply::Kind kind : {kLeaseGrant, kLeaseRevoke, kLeaseCheckpoint, kAlarm, kCompaction,
+                                 kAuthenticate, kClusterMemberAttrSet}) {
+    EXPECT_EQ(allowed_ms(kind, now + 1), WriteBacklog::kNeverRefused);
+  }
+}
+
+TEST_F(LaneTest, AWriteThatTheBacklogRefusesFailsAndIsCounted) {
+  std::vector<Status> outcomes;
+  const uint64_t id = put("a", outcomes);
+  executor_.run_until_idle();
+  const uint64_t before = times_reached(Limit::kWaiting);
+  lane_.on_refused({id});
+  executor_.run_until_idle();
+  ASSERT_EQ(outcomes.size(), 1U);
+  EXPECT_EQ(outcomes[0].message(), "etcdserver: too many requests");
+  EXPECT_EQ(times_reached(Limit::kWaiting), before + 1);
+  EXPECT_EQ(lane_.failed(), 1U);
 }
 
 TEST_F(LaneTest, ReadsGoOnUpToTheirTicket) {
