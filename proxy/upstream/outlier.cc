@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/errors.h"
+
 namespace gatehouse::upstream {
 
 Verdict verdict_on(const rpc::CallResult& result, uint64_t took_us) {
   if (result.executed == rpc::Executed::kNo) return Verdict::kNothing;
+  // Its code is Unknown, but the cluster is only busy, and the other members are no less so.
+  if (etcd::errors::kTooManyRequests.matches(result.status)) return Verdict::kNothing;
   switch (result.status.code()) {
     case StatusCode::kUnavailable:
     case StatusCode::kInternal:

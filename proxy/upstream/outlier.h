@@ -12,7 +12,7 @@ namespace gatehouse::upstream {
 
 // What the end of a unary call says about the member that had it.
 enum class Verdict : uint8_t {
-  kNothing,  // the call did not get there, or its client did not wait
+  kNothing,  // the call did not get there, its client did not wait, or the cluster is overloaded
   kServes,   // it answered, be it by refusing what the client asked for
   kFails,    // Unavailable, Internal, Unknown, or silence until the deadline
 };

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "etcd/errors.h"
+
 namespace gatehouse::upstream {
 namespace {
 
@@ -26,6 +28,11 @@ TEST(Verdict, TellsTheMembersFaultFromTheClients) {
         StatusCode::kDeadlineExceeded}) {
     EXPECT_EQ(verdict(code, Executed::kYes), Verdict::kServes) << status_code_name(code);
   }
+}
+
+TEST(Verdict, AnOverloadedClusterIsNotTheMembersFault) {
+  EXPECT_EQ(verdict_on({etcd::errors::kTooManyRequests.status(), {}, Executed::kYes}, 1'000),
+            Verdict::kNothing);
 }
 
 TEST(Verdict, SilenceIsAFailureForWhoWaited) {
