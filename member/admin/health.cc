@@ -97,7 +97,7 @@ class Health final : public Waiting {
       it.headers.add("x-content-type-options", "nosniff");
       it.body += '\n';
       context.metrics.health_failures.add();
-      LOG_WARN(context.logger, "serving /health false", {"reason", reason});
+      LOG_WARN_LIMITED(context.logger, "serving /health false", {"reason", reason});
     }
     web::send(context.stream, it, context.cors);
   }
@@ -211,7 +211,9 @@ class Checks final : public Waiting {
     if (failed_) {
       it.status = 503;
       it.body = lines_ + "\n";
-      LOG_ERROR(context.logger, "Health check error", {"path", path_}, {"output", lines_});
+      GATEHOUSE_LOG_EVERY(context.logger, log::Level::kError, log::kLimitedLines,
+                          log::kLimitedInterval, "Health check error", {"path", path_},
+                          {"output", lines_});
     } else {
       it.body = (verbose_ ? lines_ : "") + "ok\n";
       LOG_DEBUG(context.logger, "Health check OK", {"path", path_}, {"output", lines_});

@@ -4,6 +4,8 @@
 #include <cstdio>
 #include <ctime>
 
+#include "member/replica/slow_log.h"
+
 namespace gatehouse::api {
 
 namespace {
@@ -31,12 +33,12 @@ void RequestLog::write(const rpc::Method& method, uint64_t duration_us) const {
     stats = finishing_->stats();
     remote = finishing_->remote();
   }
-  LOG_WARN(logger_, "request stats",
-           {"start time", time_text(std::chrono::system_clock::now() - took)},
-           {"time spent", took}, {"remote", remote}, {"response type", method.path()},
-           {"request count", stats.request_count}, {"request size", stats.request_bytes},
-           {"response count", stats.response_count}, {"response size", stats.response_bytes},
-           {"request content", stats.content});
+  LOG_WARN_SLOW(logger_, "request stats",
+                {"start time", time_text(std::chrono::system_clock::now() - took)},
+                {"time spent", took}, {"remote", remote}, {"response type", method.path()},
+                {"request count", stats.request_count}, {"request size", stats.request_bytes},
+                {"response count", stats.response_count}, {"response size", stats.response_bytes},
+                {"request content", stats.content});
 }
 
 }  // namespace gatehouse::api

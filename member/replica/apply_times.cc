@@ -2,6 +2,7 @@
 
 #include "common/codec/varint.h"
 #include "member/apply/describe.h"
+#include "member/replica/slow_log.h"
 
 namespace gatehouse::replica {
 
@@ -9,13 +10,13 @@ void log_slow_apply(const log::Logger& logger, std::chrono::nanoseconds took,
                     std::chrono::nanoseconds expected, std::string_view prefix,
                     const std::string& request, const std::string& response, const Status& error) {
   if (error.ok()) {
-    LOG_WARN(logger, "apply request took too long", {"took", took},
-             {"expected-duration", expected}, {"prefix", prefix}, {"request", request},
-             {"response", response});
+    LOG_WARN_SLOW(logger, "apply request took too long", {"took", took},
+                  {"expected-duration", expected}, {"prefix", prefix}, {"request", request},
+                  {"response", response});
   } else {
-    LOG_WARN(logger, "apply request took too long", {"took", took},
-             {"expected-duration", expected}, {"prefix", prefix}, {"request", request},
-             {"response", ""}, {"error", error.message()});
+    LOG_WARN_SLOW(logger, "apply request took too long", {"took", took},
+                  {"expected-duration", expected}, {"prefix", prefix}, {"request", request},
+                  {"response", ""}, {"error", error.message()});
   }
 }
 
