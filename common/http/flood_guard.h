@@ -25,6 +25,9 @@ class RateLimit {
 // Each question about a frame returns null, or the text for GOAWAY ENHANCE_YOUR_CALM.
 class FloodGuard {
  public:
+  // The reset of a stream that is at least this old costs nothing.
+  static constexpr uint64_t kRapidResetMs = 1000;
+
   // min_ping_interval_ms 0: no keepalive enforcement.
   FloodGuard(const FloodBudgets& budgets, uint64_t min_ping_interval_ms, bool pings_without_stream);
 
@@ -44,7 +47,6 @@ class FloodGuard {
 
  private:
   static constexpr uint64_t kWindowUpdatesEarned = 10;
-  static constexpr uint64_t kRapidResetMs = 1000;
   static constexpr int kMaxPingStrikes = 2;
   static constexpr uint64_t kIdlePingIntervalMs = 2 * 60 * 60 * 1000;
 

@@ -21,6 +21,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "common/env/byte_stream.h"
 #include "common/http/backlog.h"
@@ -46,9 +47,9 @@ struct FloodBudgets {
   // nor acknowledges ours (CVE-2019-9512).
   RateBudget pings{100, 10};
   // RST_STREAM for an unanswered request that is less than a second old: opening and canceling
-  // costs the peer 2 frames and us a handler (rapid reset, CVE-2023-44487). A proxy passes on the
-  // cancellations of all its clients, so this GOAWAY only refuses new streams, and the open ones
-  // continue. At a few microseconds each, the rate is 1 % of a core.
+  // costs the peer 2 frames and us a handler (rapid reset, CVE-2023-44487). Our own clients stay
+  // within it (reset_pacer.h). Other proxies may not, so this GOAWAY only refuses new streams, and
+  // the open ones continue. At a few microseconds each, the rate is 1 % of a core.
   RateBudget resets{10000, 1000};
   // DATA without bytes or end (CVE-2019-9518). No client we know sends any.
   RateBudget empty_data{100, 10};
@@ -125,6 +126,9 @@ class Http2Client : public ClientSession, public Http2Liveness {
  public:
   // The server has sent GOAWAY ENHANCE_YOUR_CALM "too_many_pings".
   virtual bool pinged_too_often() const = 0;
+  // Queues the postponed resets (reset_pacer.h) that are due. Call it before take_output(), and
+  // again at the SessionHost::now_ms() that it returns.
+  virtual std::optional<uint64_t> send_due_resets() = 0;
 };
 
 // Host and handler must outlive the session; `peer` is copied. The session speaks first, so the

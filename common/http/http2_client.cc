@@ -1,5 +1,7 @@
+#include <algorithm>
 #include <charconv>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -7,12 +9,15 @@
 #include "common/http/http2.h"
 #include "common/http/http2_core.h"
 #include "common/http/http2_stream.h"
+#include "common/http/reset_pacer.h"
 
 namespace gatehouse::http {
 
 class Http2ClientStream final : public Http2Stream, public ClientStream {
  public:
-  explicit Http2ClientStream(Http2Core& core) : Http2Stream(core) { fields_ = &head_in_; }
+  Http2ClientStream(Http2Core& core, ResetPacer& resets) : Http2Stream(core), resets_(resets) {
+    fields_ = &head_in_;
+  }
 
   // False where nghttp2 takes no more: memory.
   bool start(const RequestHead& head, bool end, ClientStreamHandler& handler);
@@ -24,6 +29,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   void widen_window(size_t bytes) override;
   uint64_t round_trip_ms() const override { return core_.link_.round_trip_ms(); }
   void cancel(ErrorCode code) override;
+  void send_postponed_reset() { reset_silently(ErrorCode::kCancel); }
 
  protected:
   void on_field(std::string_view name, std::string_view value) override;
@@ -37,6 +43,10 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   void recycle() override;
 
  private:
+  bool may_postpone_reset() const;
+
+  ResetPacer& resets_;
+  size_t discarded_bytes_ = 0;              // of the response, while the reset is postponed
   ClientStreamHandler* handler_ = nullptr;  // null once it had its last callback
   uint64_t started_ms_ = 0;
   int status_ = 0;
@@ -58,7 +68,19 @@ class Http2ClientSession final : public Http2SessionOf<Http2Client> {
                               .max_concurrent_streams = options.initial_max_concurrent_streams,
                               .floods = options.floods,
                               .min_ping_interval_ms = 0,
-                              .permit_pings_without_stream = true}) {}
+                              .permit_pings_without_stream = true}),
+        clock_(host),
+        resets_(options.floods.resets) {}
+
+  std::optional<uint64_t> send_due_resets() override {
+    if (finished_ || !resets_.next_due_ms()) return std::nullopt;
+    while (const std::optional<int32_t> id = resets_.take_due(clock_.now_ms())) {
+      auto* stream =
+          static_cast<Http2Stream*>(nghttp2_session_get_stream_user_data(session(), *id));
+      if (stream != nullptr) static_cast<Http2ClientStream*>(stream)->send_postponed_reset();
+    }
+    return resets_.next_due_ms();
+  }
 
   bool can_open() const override { return may_open(); }
   bool closing() const override { return takes_no_more(); }
@@ -76,8 +98,11 @@ class Http2ClientSession final : public Http2SessionOf<Http2Client> {
 
  private:
   std::unique_ptr<Http2Stream> make_stream() override {
-    return std::make_unique<Http2ClientStream>(*this);
+    return std::make_unique<Http2ClientStream>(*this, resets_);
   }
+
+  const SessionHost& clock_;
+  ResetPacer resets_;
 };
 
 bool Http2ClientStream::start(const RequestHead& head, bool end, ClientStreamHandler& handler) {
@@ -117,8 +142,23 @@ void Http2ClientStream::widen_window(size_t bytes) {
 }
 
 void Http2ClientStream::cancel(ErrorCode code) {
-  handler_ = nullptr;
-  reset_silently(code);
+  const bool open = std::exchange(handler_, nullptr) != nullptr && !closed_ && !reset_wanted_;
+  if (!open || code != ErrorCode::kCancel || !may_postpone_reset() ||
+      !resets_.postpone(id_, started_ms_, core_.host_.now_ms())) {
+    return reset_silently(code);
+  }
+  if (!end_sent_) drop_body();  // an incomplete request must stay incomplete
+  give_back(unconsumed_);
+  core_.wake();
+}
+
+// The server never learns of a stream whose head has not left. Canceled streams must not take the
+// places that others need, or much memory.
+bool Http2ClientStream::may_postpone_reset() const {
+  constexpr uint32_t kMaxStreams = 100'000;
+  const uint32_t allowed =
+      nghttp2_session_get_remote_settings(core_.session(), NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+  return id_ <= core_.last_sent_id_ && core_.stream_count() < std::min(allowed, kMaxStreams) / 2;
 }
 
 void Http2ClientStream::on_field(std::string_view name, std::string_view value) {
@@ -146,6 +186,11 @@ void Http2ClientStream::on_fields_end(bool) {
 }
 
 bool Http2ClientStream::on_body(std::string_view bytes) {
+  if (handler_ == nullptr) {
+    // A large response would cost the other streams more than a reset does.
+    discarded_bytes_ += bytes.size();
+    if (discarded_bytes_ > kFrameBytes) send_postponed_reset();
+  }
   if (handler_ == nullptr || reset_wanted_) return false;
   handler_->on_body(bytes);
   return true;
@@ -176,6 +221,7 @@ void Http2ClientStream::recycle() {
   fields_ = &head_in_;
   handler_ = nullptr;
   status_ = 0;
+  discarded_bytes_ = 0;
   head_told_ = false;
   head_in_.clear();
   trailers_in_.clear();

@@ -187,6 +187,10 @@ void ClientConnection::on_turn_end() {
     return;
   }
   if (stream_ == nullptr) return;
+  if (http2_ != nullptr) {
+    const std::optional<uint64_t> due_ms = http2_->send_due_resets();
+    if (due_ms && !reset_timer_.armed()) reset_timer_.arm(*due_ms - std::min(*due_ms, now_ms()));
+  }
   flush();
   if (session_->finished()) {
     if (options_.reset_on_close) return end(session_->why_finished());
@@ -278,6 +282,7 @@ void ClientConnection::end(Status why) {
   why_closed_ = std::move(why);
   limit_timer_.cancel();
   keepalive_timer_.cancel();
+  reset_timer_.cancel();
   install(State::kClosed);
   if (session_ != nullptr)
     session_->connection_lost(why_closed_.ok() ? lost("closed") : why_closed_);

@@ -157,6 +157,7 @@ class ClientConnection final : private http::SessionHost,
   http::Http2Client* http2_ = nullptr;  // session_, where it is HTTP/2
   env::Timer limit_timer_;              // on connecting, and on the last output
   env::Timer keepalive_timer_;
+  env::Timer reset_timer_{executor_, [this] { wake(); }};  // for postponed resets
   size_t preface_have_ = 0;  // bytes received while kConnecting
   size_t preface_need_ = 9;  // a frame head, then that frame
   uint64_t heard_ms_ = 0;

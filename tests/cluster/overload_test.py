@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import os
 import pathlib
+import re
 import resource
 import socket
 import ssl
@@ -13,6 +14,7 @@ import time
 
 from tests.cluster import support
 from tests.cluster.support import Case
+from tests.e2e import h2
 from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
@@ -136,6 +138,38 @@ class Overload(Case):
         survivor = members.running()[0]
         wait_for(lambda: support.etcdctl(survivor, "put", "k", "v")[0] == 0, "a write")
         self.assertEqual(survivor.stop(), -15)
+
+    def test_slow_requests_do_not_flood_the_log(self):
+        member = self.members(1, "--warning-unary-request-duration=1us", "--warning-apply-duration=1ns")[0]
+        began = time.monotonic()
+        support.put_many(member, 1000)
+        member.stop()
+        intervals = 2 + (time.monotonic() - began) // 10
+        for message in ("request stats", "apply request took too long"):
+            self.assertIn(member.log().count(message), range(100, int(100 * intervals) + 1), message)
+
+    def test_cancellations_do_not_cost_a_proxy_its_connection(self):
+        member = self.members(1)[0]
+        streams = range(1, 1000, 2)
+        observe = b"".join(h2.grpc_request(stream, "/v3electionpb.Election/Observe", b"\x0a\x01e") for stream in streams)
+        cancel = b"".join(h2.frame(h2.RST_STREAM, 0, stream, b"\0\0\0\x08") for stream in streams)
+
+        def total(series):
+            page = cluster.http_get(member.health_port, "/metrics")[1].decode()
+            return sum(map(float, re.findall(rf"(?m)^{series}\S* (\S+)$", page)))
+
+        def observers(counter):
+            return total(rf'grpc_server_{counter}_total\S*grpc_method="Observe"')
+
+        with cluster.Proxy([member.endpoint], flags=["--threads=1"]) as proxy:
+            for calls in range(len(streams), 20_001, len(streams)):
+                with socket.create_connection(("127.0.0.1", proxy.port)) as sock:
+                    client = h2.Connection(sock)
+                    client.send(observe)
+                    wait_for(lambda calls=calls: observers("started") >= calls, "the calls to reach the member", 15)
+                    client.send(cancel)
+            wait_for(lambda: observers("handled") >= observers("started"), "the member to end the calls", 15)
+            self.assertEqual(total('gatehouse_limits_reached_total{limit="frames"'), 0)
 
     def test_a_lease_does_not_wait_long_behind_many_others(self):
         member = self.members(1)[0]

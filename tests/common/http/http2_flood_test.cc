@@ -6,7 +6,9 @@
 
 #include "common/http/flood_guard.h"
 #include "common/http/http2.h"
+#include "common/http/reset_pacer.h"
 #include "tests/common/http/frames.h"
+#include "tests/common/http/http2_pair.h"
 #include "tests/common/http/library_version.h"
 #include "tests/common/http/recorder.h"
 #include "tests/common/http/wire.h"
@@ -179,6 +181,73 @@ TEST(Http2Flood, AnsweredRequestsMayBeResetAtWill) {
     peer.say(rst_stream(stream, 0));
   }
   EXPECT_FALSE(peer.session->finished());
+}
+
+// Both sides have a budget of 20 resets, and no request is answered.
+struct CancelingPair : testing::Pair {
+  static constexpr FloodBudgets kFloods{.resets = {.burst = 20, .per_second = 2}};
+
+  explicit CancelingPair(uint32_t max_streams = 10000)
+      : Pair({.max_concurrent_streams = max_streams, .floods = kFloods}, {.floods = kFloods}) {
+    requests.on_end = nullptr;
+    settle();
+  }
+
+  void start_and_cancel(int count) {
+    for (int i = 0; i < count; ++i) {
+      TestCall call;
+      ASSERT_TRUE(call.start(*client, request_head("POST", "/"), "x"));
+      settle();
+      call.stream->cancel();
+      settle();
+    }
+  }
+};
+
+TEST(Http2Flood, OurClientPostponesResetsAndKeepsItsConnection) {
+  CancelingPair pair;
+  pair.start_and_cancel(100);
+  EXPECT_EQ(pair.requests.alive(), 90U);
+  EXPECT_EQ(pair.client->send_due_resets(), pair.host.now + ResetPacer::kDelayMs);
+  pair.host.now += ResetPacer::kDelayMs;
+  EXPECT_EQ(pair.client->send_due_resets(), std::nullopt);
+  pair.settle();
+  EXPECT_EQ(pair.requests.alive(), 0U);
+  EXPECT_EQ(pair.client->active_streams(), 0U);
+  EXPECT_TRUE(pair.client->can_open());
+}
+
+TEST(Http2Flood, PostponedResetsLeaveHalfOfTheStreamsFree) {
+  CancelingPair pair(/*max_streams=*/10);
+  pair.start_and_cancel(18);
+  EXPECT_LE(pair.client->active_streams(), 5U);
+}
+
+TEST(Http2Flood, ARequestIsNotCompletedWhileItsResetIsPostponed) {
+  CancelingPair pair;
+  pair.start_and_cancel(10);
+  pair.requests.on_end = [](Served&) { ADD_FAILURE() << "the request has arrived"; };
+  TestCall call;
+  ClientStream* stream = pair.client->open(request_head("POST", "/"), /*end=*/false, call);
+  pair.settle();
+  stream->send_body("x");
+  stream->send_end();
+  stream->cancel();
+  pair.settle();
+  EXPECT_EQ(pair.requests.alive(), 1U);
+}
+
+TEST(Http2Flood, ALargeResponseEndsThePostponement) {
+  CancelingPair pair;
+  pair.start_and_cancel(11);
+  ASSERT_EQ(pair.requests.alive(), 1U);
+  ServerStream& response = *pair.requests.served.back()->stream;
+  response.send_head(200, {});
+  response.send_body(std::string(100'000, 'x'));
+  pair.settle();
+  EXPECT_EQ(pair.requests.alive(), 0U);
+  pair.host.now += ResetPacer::kDelayMs;
+  EXPECT_EQ(pair.client->send_due_resets(), std::nullopt);
 }
 
 TEST(Http2Flood, Continuations) {
