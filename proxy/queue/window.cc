@@ -104,7 +104,7 @@ void Window::end_drain() {
 }
 
 void Window::end_round() {
-  delay_us_ = timing_.total_delay_us / timing_.answered;
+  const uint64_t former_us = std::exchange(delay_us_, timing_.total_delay_us / timing_.answered);
   const std::optional<Cut> cut = std::exchange(cut_, std::nullopt);
   if (cut && !timing_.abandoned && delay_us_ >= cut->delay_us * 3 / 4 &&
       delay_us_ <= cut->delay_us * 3 / 2) {
@@ -114,7 +114,11 @@ void Window::end_round() {
     return;
   }
   update_base();
-  if (delay_us_ > allowed_us()) return shrink();
+  if (delay_us_ > allowed_us()) {
+    // One slow round may be a pause of the member.
+    if (former_us > allowed_us() || delay_us_ > 3 * allowed_us()) shrink();
+    return;
+  }
   if (!ever_cut_ && delay_us_ < kQuickUs && timing_.sample_in_flight >= kUnknownWeight) {
     size_ = std::max(size_, timing_.small_size);
   }
