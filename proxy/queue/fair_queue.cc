@@ -21,6 +21,7 @@ class Group {
   explicit Group(const FairQueue::Members& members) : members_(members) {}
 
   bool has_waiting() const { return !turns_.empty(); }
+  size_t waiting() const { return waiting_; }
 
   bool enter(Ticket& ticket, size_t space, std::string_view client, uint64_t now_us) {
     // What has been learned about the cost of calls does not hold for another space.
@@ -176,11 +177,13 @@ class Group {
       known = clients_.emplace(added->name, added).first;
     }
     ticket.state_ = Ticket::State::kWaiting;
+    ++waiting_;
     ticket.client_ = known->second;
     ticket.entry_ = ticket.client_->calls.insert(ticket.client_->calls.end(), &ticket);
   }
 
   void stop_waiting(Ticket& ticket) {
+    --waiting_;
     ticket.client_->calls.erase(ticket.entry_);
     if (!ticket.client_->calls.empty()) return;
     clients_.erase(ticket.client_->name);
@@ -261,6 +264,7 @@ class Group {
 
   std::list<Ticket::Client> turns_;  // the clients with waiting calls, in the order of their turns
   std::unordered_map<std::string_view, std::list<Ticket::Client>::iterator> clients_;
+  size_t waiting_ = 0;
   uint64_t gave_up_us_ = 0;   // when a client last gave up a call
   uint64_t patience_us_ = 0;  // how long it had waited
 
@@ -277,6 +281,12 @@ class Group {
   uint64_t answered_sequence_ = 0;
   uint64_t answered_us_ = 0;
 };
+
+bool Ticket::in_long_line() const {
+  constexpr size_t kFewCalls = 128;
+  CHECK(state_ == State::kWaiting);
+  return group_->waiting() > kFewCalls;
+}
 
 FairQueue::FairQueue() = default;
 FairQueue::~FairQueue() = default;

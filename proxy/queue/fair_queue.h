@@ -43,6 +43,8 @@ class Ticket {
   // Of a call that may be sent: it is large or one of many, so small calls should not share its
   // connection.
   bool bulk() const { return bulk_; }
+  // Of a call that has just begun to wait: many others of its group wait too.
+  bool in_long_line() const;
 
  private:
   friend class Group;

@@ -203,9 +203,10 @@ bool Call::enter_queue() {
     urgent_ = !bulk();
     return true;
   }
-  // Half of the memory is left for the clients that do not wait.
+  // The heavy clients must leave half of the memory to the others.
   const size_t bytes = held_bytes();
-  if (queued_bytes + bytes <= client_memory::max_bytes() / 2 &&
+  const bool heavy = in_long_line() || bytes > client_memory::kSmallBytes;
+  if ((!heavy || queued_bytes + bytes <= client_memory::max_bytes() / 2) &&
       client_memory::has_room_for_requests()) {
     queued_ = std::make_unique<Queued>(*this, bytes);
   } else {
