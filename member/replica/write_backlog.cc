@@ -21,7 +21,8 @@ constexpr size_t kMaxSteps = 4096;
 // capacity, the backlog is then about as long as it may get.
 constexpr uint64_t kObservedFraction = 12;
 // The estimate is inexact, and a write that is a little late is wasted entirely.
-constexpr double kUsableShareOfDeadline = 0.75;
+constexpr uint64_t kMarginFraction = 4;
+constexpr uint64_t kMaxMarginUs = 500'000;
 // Refusals keep the latency from rising, so for this long they are themselves proof of a queue.
 constexpr uint64_t kRefusingUs = 1'000'000;
 // Only a later write reveals that the pending ones were lost, so one passes at this interval.
@@ -67,8 +68,8 @@ bool WriteBacklog::would_be_late(const Write& write, size_t members, uint64_t no
 
   const double pace =
       std::max(pace_->own, pace_->cluster / static_cast<double>(std::max<size_t>(members, 1)));
-  return static_cast<double>(pending_weight_ + weight) >
-         pace * static_cast<double>(allowed_us) * kUsableShareOfDeadline;
+  const uint64_t usable_us = allowed_us - std::min(allowed_us / kMarginFraction, kMaxMarginUs);
+  return static_cast<double>(pending_weight_ + weight) > pace * static_cast<double>(usable_us);
 }
 
 WriteBacklog::Pace WriteBacklog::measure_pace() const {
