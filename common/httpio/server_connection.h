@@ -154,14 +154,15 @@ class ServerConnection final : private http::SessionHost,
   void fail_handshake(const Status& why);
   void destroy();
 
-  // Memory: server_memory.cc. The sizes are the measured growth of the heap, rounded up.
+  // Memory: server_memory.cc. The sizes are the measured growth of resident memory, rounded up.
   static constexpr size_t kSocketBytes = 1536;
   static constexpr size_t kTlsBytes = size_t{48} * 1024;
   static constexpr size_t kHttp1Bytes = size_t{5} * 1024;
-  static constexpr size_t kHttp2Bytes = size_t{34} * 1024;
+  static constexpr size_t kHttp2Bytes = size_t{19} * 1024;
   static constexpr size_t kRequestBytes = 2048;  // its HTTP/2 stream and watchers charge themselves
   // May make this connection temporary, and evict others.
   void add_fixed_memory(size_t bytes);
+  void begin_temporary();
   void end_temporary();
   void update_memory();
   Status admit(const http::RequestHead& request);

@@ -2,6 +2,7 @@
 //
 // A health check cannot be recognized before its connection has been accepted. So a connection for
 // which there is no lasting room is still served, but only until a newer one needs its memory.
+// One that wants to watch changes places with an idle one, so leaked connections exclude nobody.
 
 #include <algorithm>
 #include <atomic>
@@ -31,9 +32,13 @@ void ServerConnection::add_fixed_memory(size_t bytes) {
   fixed_bytes_ += bytes;
   update_memory();
   if (fits_below(Mark::kConnections)) return worker_.keep_temporary_connections();
+  begin_temporary();
+  worker_.evict_temporary_connections(bytes);
+}
+
+void ServerConnection::begin_temporary() {
   temporary_ = worker_.temporary_.insert(worker_.temporary_.end(), this);
   temporary_bytes += fixed_bytes_;
-  worker_.evict_temporary_connections(bytes);
 }
 
 void ServerConnection::end_temporary() {
@@ -59,8 +64,10 @@ Status ServerConnection::admit(const http::RequestHead& request) {
   if (requests_ >= kCrowdedRequests && !client_memory::has_room(0)) return client_memory::refusal();
   if (!fits_below(Mark::kManyWatches)) {
     const std::string_view target = request.path;
+    const bool watch = is_watch(target.substr(0, target.find('?')));
+    if (watch && temporary_ && worker_.demote_idle_connection()) end_temporary();
     const std::optional<Mark> mark =
-        client_memory::mark_for({.watch = is_watch(target.substr(0, target.find('?'))),
+        client_memory::mark_for({.watch = watch,
                                  .on_temporary_connection = temporary_.has_value(),
                                  .open_requests = requests_});
     if (mark && !fits_below(*mark)) {
@@ -87,6 +94,17 @@ void ServerConnection::evict() {
 
 void ServerWorker::keep_temporary_connections() {
   while (!temporary_.empty()) temporary_.front()->end_temporary();
+}
+
+bool ServerWorker::demote_idle_connection() {
+  constexpr size_t kMaxExamined = 256;
+  for (size_t i = 0; i < std::min(connections_.size(), kMaxExamined); ++i) {
+    ServerConnection& each = *connections_[next_to_demote_++ % connections_.size()];
+    if (each.temporary_ || each.requests_ != 0) continue;
+    each.begin_temporary();
+    return true;
+  }
+  return false;
 }
 
 void ServerWorker::evict_temporary_connections(size_t bytes) {

@@ -69,6 +69,8 @@ class ServerWorker final : private env::TurnEndHook {
 
   // Temporary connections: server_memory.cc
   void keep_temporary_connections();
+  // Makes a connection without requests temporary. False if it finds none.
+  bool demote_idle_connection();
   // Frees up to `bytes` if they exceed their share. Never closes the newest.
   void evict_temporary_connections(size_t bytes);
 
@@ -88,6 +90,7 @@ class ServerWorker final : private env::TurnEndHook {
   std::vector<std::unique_ptr<ServerConnection>> connections_;
   // Those that began when memory was short, oldest first.
   std::list<ServerConnection*> temporary_;
+  size_t next_to_demote_ = 0;           // in connections_
   std::deque<ServerConnection*> bulk_;  // the next to write first
   bool writing_bulk_ = false;
   env::Timer bulk_timer_;  // the rest, in the next turn

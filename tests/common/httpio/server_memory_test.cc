@@ -94,8 +94,17 @@ TEST_F(ServerMemoryTest, ExcessCallsLeaveRoomForExistingClientsAndHealthChecks) 
   EXPECT_EQ(request(connect(), "/health"), 200);
 }
 
+TEST_F(ServerMemoryTest, IdleConnectionsYieldToNewWatchers) {
+  for (int i = 0; i < 1000; ++i) ASSERT_EQ(request(connect(), "/health"), 200);
+  ASSERT_FALSE(fits_below(Mark::kConnections));
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(request(connect(), "/watch"), 200) << i;
+  for (int i = 0; i < 200; ++i) EXPECT_EQ(request(connect(), "/health"), 200);
+  for (size_t i = 1000; i < 1100; ++i) EXPECT_FALSE(peers_[i].ended() || peers_[i].broken());
+}
+
 TEST_F(ServerMemoryTest, ExcessConnectionsReplaceOnlyEachOther) {
   Http2Peer& bystander = connect();
+  EXPECT_EQ(request(bystander, "/renew"), 200);
   while (request(connect(), "/watch") == 200) ASSERT_LT(peers_.size(), 1000U);
   const size_t established = peers_.size() - 1;
   Http2Peer& renewing = connect();
