@@ -158,6 +158,8 @@ class ClientStream {
   virtual void widen_window(size_t /*bytes*/) {}
   // The shortest time in which the server has answered anything on this connection.
   virtual uint64_t round_trip_ms() const { return 0; }
+  // The server must learn of cancel() at once, even beyond the pace of reset_pacer.h.
+  virtual void exempt_from_pacing() {}
   // Gives the exchange up; no callback comes after.
   virtual void cancel(ErrorCode code = ErrorCode::kCancel) = 0;
 

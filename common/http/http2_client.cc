@@ -28,6 +28,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   void consumed(size_t bytes) override { give_back(bytes); }
   void widen_window(size_t bytes) override;
   uint64_t round_trip_ms() const override { return core_.link_.round_trip_ms(); }
+  void exempt_from_pacing() override { paced_ = false; }
   void cancel(ErrorCode code) override;
   void send_postponed_reset() { reset_silently(ErrorCode::kCancel); }
 
@@ -46,6 +47,7 @@ class Http2ClientStream final : public Http2Stream, public ClientStream {
   bool may_postpone_reset() const;
 
   ResetPacer& resets_;
+  bool paced_ = true;
   size_t discarded_bytes_ = 0;              // of the response, while the reset is postponed
   ClientStreamHandler* handler_ = nullptr;  // null once it had its last callback
   uint64_t started_ms_ = 0;
@@ -158,7 +160,8 @@ bool Http2ClientStream::may_postpone_reset() const {
   constexpr uint32_t kMaxStreams = 100'000;
   const uint32_t allowed =
       nghttp2_session_get_remote_settings(core_.session(), NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
-  return id_ <= core_.last_sent_id_ && core_.stream_count() < std::min(allowed, kMaxStreams) / 2;
+  return paced_ && id_ <= core_.last_sent_id_ &&
+         core_.stream_count() < std::min(allowed, kMaxStreams) / 2;
 }
 
 void Http2ClientStream::on_field(std::string_view name, std::string_view value) {
@@ -221,6 +224,7 @@ void Http2ClientStream::recycle() {
   fields_ = &head_in_;
   handler_ = nullptr;
   status_ = 0;
+  paced_ = true;
   discarded_bytes_ = 0;
   head_told_ = false;
   head_in_.clear();

@@ -47,6 +47,8 @@ struct CallOptions {
   uint64_t max_silence_ms = 0;
   // A target that chooses among servers may hold the call while it can reach none of them.
   bool wait_for_ready = false;
+  // A late cancellation would change the outcome, as for a call that waits for a lock.
+  bool cancels_promptly = false;
 };
 
 class ClientHandler {

@@ -81,6 +81,7 @@ HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& opt
       accepts_parts_(handler.accepts_parts()),
       deadline_ms_(options.deadline_ms),
       max_silence_ms_(options.max_silence_ms),
+      cancels_promptly_(options.cancels_promptly),
       progress_ms_(executor.now_ms()),
       inbound_(max_message_bytes(options, accepts_parts_)),
       timer_(executor, [this] { on_timer(); }) {
@@ -112,6 +113,7 @@ void HttpCall::wait(std::string_view path, const Metadata& metadata, uint64_t ma
 void HttpCall::opened(http::ClientStream& stream, bool on_bypass) {
   CHECK(state_ == State::kWaiting);
   on_bypass_ = on_bypass;
+  if (cancels_promptly_) stream.exempt_from_pacing();
   state_ = State::kOpen;
   stream_ = &stream;
   opened_ms_ = executor_.now_ms();

@@ -147,6 +147,7 @@ class HttpCall final : public ClientCall,
   http::ClientStream* stream_ = nullptr;
   std::optional<uint64_t> deadline_ms_;
   const uint64_t max_silence_ms_;
+  const bool cancels_promptly_;
   uint64_t opened_ms_ = 0;
   uint64_t progress_ms_;
   size_t unsent_bytes_ = 0;  // at the last check for silence

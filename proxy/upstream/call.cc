@@ -95,6 +95,7 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
       sender_(sender) {
   upstream_.retry_budget_.on_call();
   urgent_ = for_leader_;
+  options_.cancels_promptly = rpc_ != nullptr && rpc_->waits;
   const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
   if (!exempt && rpc::find(options_.metadata, usage::kForwardedFor)) turn_ = Turn::kAwaitsRequest;
   kind_.unlimited = turn_ == Turn::kTaken;

@@ -237,6 +237,19 @@ TEST(Http2Flood, ARequestIsNotCompletedWhileItsResetIsPostponed) {
   EXPECT_EQ(pair.requests.alive(), 1U);
 }
 
+TEST(Http2Flood, AnExemptStreamIsResetAtOnce) {
+  CancelingPair pair;
+  pair.start_and_cancel(11);
+  TestCall call;
+  ClientStream* stream = pair.client->open(request_head("POST", "/"), /*end=*/true, call);
+  stream->exempt_from_pacing();
+  pair.settle();
+  ASSERT_EQ(pair.requests.alive(), 2U);
+  stream->cancel();
+  pair.settle();
+  EXPECT_EQ(pair.requests.alive(), 1U);
+}
+
 TEST(Http2Flood, ALargeResponseEndsThePostponement) {
   CancelingPair pair;
   pair.start_and_cancel(11);
