@@ -59,7 +59,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // A suspended connection is reset after this silence, unless its host acknowledges it.
   static constexpr uint64_t kMaxSilenceMs = 15'000;
   // The connection is crowded while it answers calls that had to wait for their turn, or while a
-  // probe is this late behind a download. The bypass closes when neither has happened for so long.
+  // call or probe is this late during a transfer. The bypass closes after so long without either,
+  // and without a transfer.
   static constexpr uint64_t kBypassAfterMs = 250;
   static constexpr uint64_t kBypassIdleMs = 2000;
 
@@ -213,10 +214,14 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void on_probe_answer(const StatusProbe::Answer& answer);
   std::optional<ProbeResult> result_of(const StatusProbe::Answer& answer);
   void leave_if_silent();
-  void on_probe_late();
+  void watch_for_crowding() {
+    if (!crowding_timer_.armed()) crowding_timer_.arm(kBypassAfterMs);
+  }
+  void open_bypass_if_crowded();
   void close_idle_bypass();
 
   // endpoint_calls.cc
+  bool has_surely_arrived(const Call& call) const;
   void move_calls(const Status& why, const std::function<bool(const Call&)>& selected);
   // Makes the keep-alive streams start again, on the connection that is now the right one.
   void move_keep_alives();
@@ -268,7 +273,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   StatusProbe status_probe_;
   env::Timer probe_timer_{executor_, [this] { on_probe_timer(); }};  // unarmed during a probe
   env::Timer silence_timer_{executor_, [this] { leave_if_silent(); }};
-  env::Timer late_timer_{executor_, [this] { on_probe_late(); }};
+  env::Timer crowding_timer_{executor_, [this] { open_bypass_if_crowded(); }};
   bool must_probe_ = true;  // another loop's result will not do
   uint64_t probed_us_ = 0;
   uint64_t probed_ms_ = 0;
@@ -282,7 +287,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   Outlier outlier_;
   env::Timer ejection_timer_;
   AnswerTime answer_time_;
-  uint64_t crowded_ms_ = 0;  // when a call that had waited for its turn was last answered
+  uint64_t crowded_ms_ = 0;               // when the connection was last found crowded
   std::optional<uint64_t> abandoned_ms_;  // when a write ended that may still be in the socket
   AbandonedWrites abandoned_on_first_;
   AbandonedWrites abandoned_on_bypass_;

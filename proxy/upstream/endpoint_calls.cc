@@ -28,6 +28,15 @@ bool Endpoint::must_await_probe(const Call& call) const {
   return abandoned_on_bypass_.has(call.client()) && !may_bypass(call);
 }
 
+// If only the response is stuck behind downloads, the client's next write would get stuck there too.
+bool Endpoint::has_surely_arrived(const Call& call) const {
+  const uint64_t now_ms = executor_.now_ms();
+  const uint64_t age_ms = (executor_.now_us() - call.started_us_) / 1000;
+  const uint64_t quiet_ms = now_ms - std::min(now_ms, connection_.bulk_received_ms());
+  return !call.on_bypass_ && connection_.has_bypass() && quiet_ms + kBypassAfterMs < age_ms &&
+         !connection_.uploading();
+}
+
 void Endpoint::on_call_started(Call& call) {
   call.on_bypass_ = may_bypass(call);
   call.slot_ = in_flight_.size();
@@ -37,6 +46,7 @@ void Endpoint::on_call_started(Call& call) {
   ++(stream ? streams_ : calls_);
   if (!stream && all_calls_) all_calls_->fetch_add(1, std::memory_order_relaxed);
   metrics_.on_started();
+  if (!stream) watch_for_crowding();
 }
 
 bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
@@ -49,7 +59,7 @@ bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
   AbandonedWrites& abandoned = call.on_bypass_ ? abandoned_on_bypass_ : abandoned_on_first_;
   if (call.changes_ && (result == nullptr || result->executed == rpc::Executed::kMaybe)) {
     abandoned_ms_ = executor_.now_ms();
-    abandoned.add(call.client(), executor_.now_us());
+    if (!has_surely_arrived(call)) abandoned.add(call.client(), executor_.now_us());
   } else if (result != nullptr && result->executed == rpc::Executed::kYes) {
     abandoned.on_answer(call.started_us_);
   }

@@ -94,14 +94,13 @@ void Endpoint::send_probe(uint64_t waited_ms) {
   if (options_.account != nullptr && !foreign_) options_.account->sign(call);
   rpc::CallTarget& target = connection_.has_unverified() ? connection_.unverified()
                                                          : connection_.target({.urgent = true});
-  late_timer_.arm(kBypassAfterMs);
+  watch_for_crowding();
   status_probe_.send(target, std::move(call), /*needs_ids=*/step_ != Step::kIdentified,
                      [this](const StatusProbe::Answer& answer) { on_probe_answer(answer); });
 }
 
 void Endpoint::on_probe_answer(const StatusProbe::Answer& answer) {
   const uint64_t now = executor_.now_ms();
-  late_timer_.cancel();
   must_probe_ = false;
   probe_timer_.arm(std::min(options_.probe_interval_ms, kStreamProbeMs));
   if (!identify(answer)) return;
@@ -185,21 +184,30 @@ void Endpoint::leave_if_silent() {
                    {"endpoint", address()}, {"ip", id_.ip}, {"calls", calls}, {"streams", streams});
 }
 
-void Endpoint::on_probe_late() {
-  if (!connected()) return;
-  late_timer_.arm(kBypassAfterMs);
-  if (connection_.bulk_received_ms() <= probed_ms_ + kBypassAfterMs / 2) return;
+void Endpoint::open_bypass_if_crowded() {
+  const bool probing = !probe_timer_.armed();
+  if (!connected() || (!probing && calls_ == 0)) return;
+  watch_for_crowding();
+  const uint64_t now = executor_.now_ms();
+  if (connection_.has_bypass() ||
+      (connection_.bulk_received_ms() + kBypassAfterMs / 2 <= now && !connection_.uploading())) {
+    return;
+  }
+  const uint64_t waited_ms = std::max(probing ? now - probed_ms_ : 0, backlog().longest_wait_ms);
+  if (waited_ms < kBypassAfterMs) return;
   // A fleet that only reloads its mirrors must not double its handshakes.
   const bool has_clients = std::ranges::any_of(in_flight_, [](const Call* call) {
     return rpc::find(call->options_.metadata, usage::kForwardedFor).has_value();
   });
-  if (has_clients) connection_.open_bypass();
+  if (!has_clients) return;
+  crowded_ms_ = now;
+  connection_.open_bypass();
 }
 
 void Endpoint::close_idle_bypass() {
   const bool idle =
       executor_.now_ms() >= std::max(crowded_ms_, connection_.bulk_received_ms()) + kBypassIdleMs;
-  if (!idle || !connection_.has_bypass()) return;
+  if (!idle || !connection_.has_bypass() || connection_.uploading()) return;
   // Only a probe on the bypass can show that its writes have arrived.
   const auto writes_on_bypass = [](const Call* call) { return call->on_bypass_ && call->changes_; };
   if (!abandoned_on_bypass_.empty() || std::ranges::any_of(in_flight_, writes_on_bypass)) return;
