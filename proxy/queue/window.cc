@@ -84,6 +84,7 @@ void Window::on_no_answer(Round round) {
 
 void Window::end_call() {
   if (++timing_.ended < timing_.sent) return;
+  measured_ = measured_ || timing_.answered > 0;
   if (timing_.answered > 0) drain_ ? end_drain() : end_round();
   next_round();
 }
@@ -119,9 +120,7 @@ void Window::end_round() {
     if (former_us > allowed_us() || delay_us_ > 3 * allowed_us()) shrink();
     return;
   }
-  if (!ever_cut_ && delay_us_ < kQuickUs && timing_.sample_in_flight >= kUnknownWeight) {
-    size_ = std::max(size_, timing_.small_size);
-  }
+  if (!ever_cut_ && timing_.sample_in_flight >= kUnknownWeight) open();
   if (std::exchange(full_, false)) grow();
 }
 
@@ -136,6 +135,17 @@ void Window::update_base() {
   } else {
     base_us_ = delay_us_;
   }
+}
+
+// Calls of unknown cost have proved cheap. Doubling the window from four would take a burst of them
+// many round trips, so the longer those are, the more delay is risked once.
+void Window::open() {
+  constexpr uint64_t kRoundTripsAtStake = 16;
+  constexpr uint64_t kMaxRiskUs = 1'000'000;
+  const uint64_t risk_us = std::min(kRoundTripsAtStake * round_trip_us_, kMaxRiskUs);
+  const uint64_t affordable =
+      delay_us_ < kQuickUs ? UINT64_MAX : timing_.sample_in_flight * risk_us / delay_us_;
+  size_ = std::max(size_, std::min(timing_.small_size, affordable));
 }
 
 void Window::shrink() {

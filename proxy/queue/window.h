@@ -42,6 +42,7 @@ class Window {
   uint64_t limit() const { return drain_ ? kDrainSize : size_; }
   // The mean delay of the last round, and the most that is accepted.
   uint64_t delay_us() const { return delay_us_; }
+  bool has_measured() const { return measured_; }
   uint64_t allowed_us() const;
   uint64_t allowed_latency_us() const { return round_trip_us_ + allowed_us(); }
 
@@ -101,6 +102,7 @@ class Window {
   void end_drain();
   void end_round();
   void update_base();
+  void open();
   void shrink();
   void grow();
   void next_round();
@@ -111,6 +113,7 @@ class Window {
   uint64_t delay_us_ = 0;
   bool full_ = false;  // since the last change of size
   bool ever_cut_ = false;
+  bool measured_ = false;
   std::optional<Cut> cut_;  // that the last round made
   std::optional<Drain> drain_;
   uint64_t next_drain_us_ = 0;

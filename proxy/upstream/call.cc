@@ -206,7 +206,7 @@ bool Call::enter_queue() {
   }
   // The heavy clients must leave half of the memory to the others.
   const size_t bytes = held_bytes();
-  const bool heavy = in_long_line() || bytes > client_memory::kSmallBytes;
+  const bool heavy = queue::FairQueue::is_in_long_line(*this) || bytes > client_memory::kSmallBytes;
   if ((!heavy || queued_bytes + bytes <= client_memory::max_bytes() / 2) &&
       client_memory::has_room_for_requests()) {
     queued_ = std::make_unique<Queued>(*this, bytes);

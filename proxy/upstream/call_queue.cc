@@ -55,8 +55,8 @@ void CallQueue::poll() {
   if (!queue_.has_waiting()) return;
   poll_timer_.arm(FairQueue::kPollMs);
   executor_.at_turn_end(*this);
-  const std::vector<FairQueue::Backlog> all = backlogs();
-  const auto heaviest = std::ranges::max_element(all, {}, &FairQueue::Backlog::calls);
+  const std::vector<queue::Backlog> all = backlogs();
+  const auto heaviest = std::ranges::max_element(all, {}, &queue::Backlog::calls);
   if (heaviest == all.end() || heaviest->longest_wait_us < kLogAfterUs) return;
   LOG_WARN_LIMITED(logger_, "holding a client's requests to keep the members responsive",
                    {"client", heaviest->client}, {"kind", queue::name_of(heaviest->kind)},
@@ -78,7 +78,7 @@ void CallQueue::on_members(const Members& members) {
 }
 
 void CallQueue::describe(debug::Part& part) const {
-  for (const FairQueue::Backlog& backlog : backlogs()) {
+  for (const queue::Backlog& backlog : backlogs()) {
     part.item();
     part.add("client", backlog.client)
         .add("kind", queue::name_of(backlog.kind))

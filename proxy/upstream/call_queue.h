@@ -57,7 +57,7 @@ class CallQueue final : private env::TurnEndHook {
   // The latest that the probes have found.
   void on_members(const Members& members);
 
-  std::vector<queue::FairQueue::Backlog> backlogs() const { return queue_.backlogs(now_us()); }
+  std::vector<queue::Backlog> backlogs() const { return queue_.backlogs(now_us()); }
   // An item for each client that is being held.
   void describe(debug::Part& part) const;
 

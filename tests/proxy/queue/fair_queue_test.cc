@@ -56,7 +56,44 @@ TEST_F(FairQueueTest, ClientsTakeTurns) {
   ASSERT_EQ(queue_.backlogs(now_us_).size(), 3U);
   EXPECT_EQ(queue_.backlogs(now_us_)[0].calls, 4U);
   for (size_t i = 0; i < 4; ++i) end(i, Ending::kOther);
-  EXPECT_EQ(released(), "abca");
+  EXPECT_EQ(released(), "abac");
+}
+
+TEST_F(FairQueueTest, ANewClientDoesNotWaitForAllThatHaveABacklog) {
+  fill();
+  for (int i = 0; i < 1000; ++i) call("heavy" + std::to_string(i % 100));
+  const auto send_one = [this] {
+    queue_.free_places();
+    return static_cast<Call*>(queue_.next(now_us_))->client;
+  };
+  for (int i = 0; i < 200; ++i) send_one();
+  call("light");
+  EXPECT_TRUE(send_one() == "light" || send_one() == "light");
+}
+
+TEST_F(FairQueueTest, NoSpaceSharesTheGroupOfAFlood) {
+  fill();
+  call("heavy");
+  for (size_t space = 2; space < 100; ++space) {
+    EXPECT_FALSE(call(std::to_string(space), {Kind::kList, space, 1}).waiting()) << space;
+  }
+}
+
+TEST_F(FairQueueTest, OneConnectionGetsTwoWindowsForItsLists) {
+  size_t sent = 0;
+  for (size_t i = 0; i < 64; ++i) {
+    sent += call("heavy", {Kind::kList, i % 11, kUnknownWeight}).waiting() ? 0 : 1;
+  }
+  EXPECT_EQ(sent, 12U);
+  EXPECT_FALSE(call("light", {Kind::kList, 5, kUnknownWeight}).waiting());
+}
+
+TEST_F(FairQueueTest, ALoneListIsNotBulkUntilOneWasLarge) {
+  EXPECT_FALSE(call("a").bulk());
+  EXPECT_TRUE(call("a").bulk());
+  end(0, Ending::kAbandoned);
+  end(1, Ending::kAnswered);
+  EXPECT_TRUE(call("a").bulk());
 }
 
 TEST_F(FairQueueTest, SparePlacesAreForClientsWithoutWaitingCalls) {
@@ -79,6 +116,7 @@ TEST_F(FairQueueTest, AnAbandonedCallKeepsItsPlaceUntilALaterOneIsAnswered) {
 
 TEST_F(FairQueueTest, ACallThatCannotMeetItsDeadlineIsNotSent) {
   fill();
+  queue_.set_round_trip(20'000);
   const Call& late = call("late", kList, 510'000);
   call("patient");
   now_us_ = 500'000;

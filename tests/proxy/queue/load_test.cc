@@ -142,6 +142,19 @@ TEST(QueueUnderLoad, ABurstOfSmallCallsTakesNoFurtherRoundTrips) {
   }
 }
 
+TEST(QueueUnderLoad, ADistantBurstOfSmallListsMeetsItsDeadline) {
+  Simulation simulation;
+  simulation.round_trip_us = 100 * kMs;
+  simulation.sync_us = 5 * kMs;
+  const Application& burst = simulation.add({.demand = kList,
+                                             .cost_us = 100,
+                                             .concurrency = 200,
+                                             .max_calls = 200,
+                                             .timeout_us = 300 * kMs});
+  simulation.run(kSecond);
+  EXPECT_EQ(burst.successes.size(), 200U);
+}
+
 // The rate of `load` through the proxy, as a percentage of its rate on a direct connection.
 template <typename Prepare>
 size_t percent_of_direct_rate(Application load, uint64_t from_us, uint64_t until_us,
