@@ -60,7 +60,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   static constexpr uint64_t kMaxSilenceMs = 15'000;
   // The connection is crowded while it answers calls that had to wait for their turn, or while a
   // call or probe is this late during a transfer. The bypass closes after so long without either,
-  // and without a transfer.
+  // and without a download.
   static constexpr uint64_t kBypassAfterMs = 250;
   static constexpr uint64_t kBypassIdleMs = 2000;
 

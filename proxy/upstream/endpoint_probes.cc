@@ -14,6 +14,8 @@ namespace {
 // After a probe has timed out, the loop gets this long to read what has arrived meanwhile. This
 // process may have been stalled, rather than the member.
 constexpr uint64_t kReadMs = 20;
+// Unanswered requests of this total size count as a transfer.
+constexpr size_t kUploadBytes = size_t{64} * 1024;
 
 std::string trouble_of(const Status& status) {
   std::string text = status.message().empty() ? status.to_string() : status.message();
@@ -189,12 +191,13 @@ void Endpoint::open_bypass_if_crowded() {
   if (!connected() || (!probing && calls_ == 0)) return;
   watch_for_crowding();
   const uint64_t now = executor_.now_ms();
-  if (connection_.has_bypass() ||
-      (connection_.bulk_received_ms() + kBypassAfterMs / 2 <= now && !connection_.uploading())) {
-    return;
-  }
   const uint64_t waited_ms = std::max(probing ? now - probed_ms_ : 0, backlog().longest_wait_ms);
   if (waited_ms < kBypassAfterMs) return;
+  // A load balancer's buffers can hide an upload from the socket.
+  size_t request_bytes = 0;
+  for (const Call* call : in_flight_) request_bytes += call->kind_.stream ? 0 : call->sent_bytes_;
+  const bool downloading = connection_.bulk_received_ms() + kBypassAfterMs / 2 > now;
+  if (!downloading && request_bytes < kUploadBytes && !connection_.uploading()) return;
   // A fleet that only reloads its mirrors must not double its handshakes.
   const bool has_clients = std::ranges::any_of(in_flight_, [](const Call* call) {
     return rpc::find(call->options_.metadata, usage::kForwardedFor).has_value();
@@ -207,7 +210,7 @@ void Endpoint::open_bypass_if_crowded() {
 void Endpoint::close_idle_bypass() {
   const bool idle =
       executor_.now_ms() >= std::max(crowded_ms_, connection_.bulk_received_ms()) + kBypassIdleMs;
-  if (!idle || !connection_.has_bypass() || connection_.uploading()) return;
+  if (!idle || !connection_.has_bypass()) return;
   // Only a probe on the bypass can show that its writes have arrived.
   const auto writes_on_bypass = [](const Call* call) { return call->on_bypass_ && call->changes_; };
   if (!abandoned_on_bypass_.empty() || std::ranges::any_of(in_flight_, writes_on_bypass)) return;

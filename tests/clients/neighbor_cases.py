@@ -37,7 +37,7 @@ LOADS = {
     "failed-logins": Load("failed-login", 200),  # each with another password, so that none can share a call
     "unread-watches": Load("watch", 200, 10_000, rate=20),
 }
-LINKS = {"fast": (0, 0), "limited": (0, 20), "distant": (100, 0)}  # round trip in ms, and Mbit/s
+LINKS = {"fast": (0, 0), "limited": (0, 20), "distant": (100, 0), "slow": (20, 2)}  # round trip in ms, and Mbit/s
 CHOICES: dict[str, tuple[str, ...]] = {
     "load": tuple(LOADS), "protocol": ("grpc", "rest"), "place": ("same", "other", "twenty"), "link": tuple(LINKS),
     "members": cluster.KINDS, "endpoints": ("all", "leader"), "users": ("no", "yes", "jwt"), "route": ("proxy", "direct")}
@@ -82,6 +82,7 @@ class Case:
 # Each of these has found a fault.
 FIXED = {
     "upload": Case("uploads", link="limited", seconds=8),
+    "slow-upload": Case("uploads", link="slow", seconds=10),
     "abandoned-pages": Case("pages", 2000, link="limited", rate=45, seconds=12),
     "patient-pages": Case("pages", link="limited", endpoints="leader", seconds=10),
     "patient-current-pages": Case("current-pages", link="limited", endpoints="leader", seconds=10),
@@ -109,8 +110,9 @@ def parse(text: str) -> Case:
 def draw(seed: int, count: int) -> list[Case]:
     chance = random.Random(seed)
     conditions: dict[str, typing.Sequence[object]] = {
-        "deadline_ms": (0, 0, 1000, 2000), "protocol": CHOICES["protocol"], "place": ("same", *CHOICES["place"]), "link": CHOICES["link"],
-        "members": (cluster.ETCD_37, cluster.ETCD_37, cluster.OURS), "endpoints": CHOICES["endpoints"], "users": ("no", "no", "no", "yes")}
+        "deadline_ms": (0, 0, 1000, 2000), "protocol": CHOICES["protocol"], "place": ("same", *CHOICES["place"]),
+        "link": ("fast", "limited", "distant"), "members": (cluster.ETCD_37, cluster.ETCD_37, cluster.OURS),
+        "endpoints": CHOICES["endpoints"], "users": ("no", "no", "no", "yes")}
     decks = {name: deck(chance, cards) for name, cards in conditions.items()}
 
     def deal(load: str) -> Case:
