@@ -20,6 +20,7 @@
 #include "proxy/admin/members_page.h"
 #include "proxy/identity/certificate_users.h"
 #include "proxy/options/options.h"
+#include "proxy/queued_requests.h"
 
 namespace gatehouse::proxy {
 
@@ -209,7 +210,9 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   if (entrance.trusted && route != nullptr) {
     if (auto handler = route->start_trusted(stream)) return handler;
   }
-  return as_caller(stream, route, serve);
+  if (route == nullptr || !row->options.rate_limited) return as_caller(stream, route, serve);
+  return QueuedRequest::start(stream, route->members().queue(),
+                              [&](auto& request) { return as_caller(request, route, serve); });
 }
 
 std::unique_ptr<http::StreamHandler> Router::start_debug(http::ServerStream& stream,

@@ -15,6 +15,11 @@ inline constexpr std::string_view kForwardedFor = "x-gatehouse-for";
 // labels the line in the audit log, and does not count beside kForwardedFor.
 inline constexpr std::string_view kPurpose = "x-gatehouse-purpose";
 
+// The path of a socket may hold bytes that a header cannot.
+inline std::string_view client_name(std::string_view address) {
+  return address.starts_with("unix") || address.starts_with('@') ? "unix" : address;
+}
+
 // A copy of the client's metadata with its address, in place of any that it claimed.
 inline rpc::Metadata forwarded_metadata(const rpc::Metadata& metadata, std::string_view address) {
   rpc::Metadata onward;
@@ -22,9 +27,7 @@ inline rpc::Metadata forwarded_metadata(const rpc::Metadata& metadata, std::stri
   for (const auto& entry : metadata) {
     if (entry.first != kForwardedFor) onward.push_back(entry);
   }
-  // The path of a socket may hold bytes that a header cannot.
-  if (address.starts_with("unix") || address.starts_with('@')) address = "unix";
-  onward.emplace_back(kForwardedFor, address);
+  onward.emplace_back(kForwardedFor, client_name(address));
   return onward;
 }
 

@@ -97,7 +97,7 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
       CHECK_MSG(false, "an exempt call is not queued");
       break;
     case etcd::Work::kLogin:
-      return {Kind::kLogin, 0, kLoginWeight};
+      return {Kind::kLogin, 0, kUnknownWeight};
     case etcd::Work::kOtherRead:
       return {Kind::kRead, hash(rpc.path), weight};
     case etcd::Work::kOtherWrite:

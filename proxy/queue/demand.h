@@ -18,10 +18,8 @@ std::string_view name_of(Kind kind);  // "read", "list", "write", "login"
 // Calls are weighed in units of this many bytes. The smallest call weighs 1.
 inline constexpr size_t kUnitBytes = 512;
 inline constexpr uint32_t kMaxSmallWeight = 4;
-// A list can cost a member any amount of time or memory.
+// A list or a login can cost a member any amount of time or memory.
 inline constexpr uint32_t kUnknownWeight = 512;
-// A login keeps one of its cores busy for tens of milliseconds.
-inline constexpr uint32_t kLoginWeight = 1024;
 
 constexpr uint32_t weight_of(size_t bytes) { return static_cast<uint32_t>(1 + bytes / kUnitBytes); }
 

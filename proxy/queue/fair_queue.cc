@@ -48,7 +48,7 @@ FairQueue::Slot& FairQueue::slot_for(const Demand& demand, size_t costly_client)
   if (groups_of_client >= kGroupsPerClient) return *lightest_of_client;
   if (own != slots.end()) return *own;
   if (slots.size() < kGroupsPerKind) {
-    return slots.emplace_back(Slot{demand.space, std::make_unique<Group>(members_)});
+    return slots.emplace_back(Slot{demand.space, std::make_unique<Group>(members_, demand.kind)});
   }
   if (unused == nullptr) {
     return *std::ranges::min_element(slots, {},
@@ -100,6 +100,11 @@ void FairQueue::free_places() {
   for (const Slots& slots : slots_) {
     for (const Slot& slot : slots) slot.group->free_places();
   }
+}
+
+bool FairQueue::holds(std::string_view client) const {
+  return std::ranges::any_of(backlogged_,
+                             [client](const Group* each) { return each->turns().has(client); });
 }
 
 std::vector<Backlog> FairQueue::backlogs(uint64_t now_us) const {

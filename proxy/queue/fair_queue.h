@@ -59,7 +59,11 @@ class FairQueue {
   void set_round_trip(uint64_t round_trip_us) { members_.round_trip_us = round_trip_us; }
   // The members have been seen to apply writes, so calls that time out are not just stalled.
   void on_members_working(uint64_t now_us) { members_.working_us = now_us; }
+  // No member answers even a trivial call promptly, so lists and logins may have used up their CPUs.
+  void set_members_starved(bool starved) { members_.starved = starved; }
   bool has_waiting() const { return !backlogged_.empty(); }
+  // Whether a call of this client is waiting for its turn.
+  bool holds(std::string_view client) const;
 
   // One for each client and group with waiting calls.
   std::vector<Backlog> backlogs(uint64_t now_us) const;

@@ -10,6 +10,7 @@ constexpr size_t kSparePlaces = 2;
 // With more waiting clients, the spare places would only go to some of them.
 constexpr size_t kMaxClientsForSpares = 8;
 constexpr uint64_t kMinSilenceUs = 1'000'000;
+constexpr uint64_t kStarvedSilenceUs = 8'000'000;
 
 }  // namespace
 
@@ -20,14 +21,13 @@ void Group::forget_costs() {
 
 bool Group::enter(Ticket& ticket, uint64_t now_us) {
   window_.set_round_trip(members_.round_trip_us);
-  if (idle() && ticket.kind_ == Kind::kWrite && ticket.weight_ > kMaxSmallWeight) {
-    window_.expect_uploads();
-  }
+  if (idle()) window_.begin_burst(first_burst(ticket));
   advance(now_us);
   const bool fits = turns_.empty() && has_room(ticket, now_us);
   if (!fits) window_.on_full();
-  ticket.spare_ = !fits && spares_ < kSparePlaces && turns_.clients() < kMaxClientsForSpares &&
-                  !turns_.has(ticket.client_name_);
+  const bool has_spares = window_.has_measured() || !starts_small();
+  ticket.spare_ = !fits && has_spares && spares_ < kSparePlaces &&
+                  turns_.clients() < kMaxClientsForSpares && !turns_.has(ticket.client_name_);
   if (fits || ticket.spare_) {
     ticket.bulk_ = is_bulk(ticket);
     place(ticket, now_us);
@@ -47,6 +47,7 @@ Ticket* Group::next(uint64_t now_us) {
       first.state_ = Ticket::State::kTooLate;
       continue;
     }
+    if (should_rest(now_us)) break;
     if (!has_room(first, now_us)) {
       window_.on_full();
       break;
@@ -75,6 +76,7 @@ void Group::free_places() {
   while (!placed_.empty()) unplace(*placed_.front());
   free_abandoned_before(UINT64_MAX);
   window_.on_idle();
+  window_.begin_burst(Window::kInitialSize);
 }
 
 size_t Group::calls_of(std::string_view client, size_t at_most) const {
@@ -90,10 +92,35 @@ void Group::add_excess(Ticket& ticket) {
   ++excess_;
 }
 
+// Many hosts may begin at once, and each of their windows adds to the first burst. Next to the members,
+// or compared with a login, the further round trip costs nothing.
+bool Group::starts_small() const {
+  constexpr uint64_t kNearUs = 5000;
+  return kind_ == Kind::kLogin || (kind_ == Kind::kList && members_.round_trip_us < kNearUs);
+}
+
+uint64_t Group::first_burst(const Ticket& ticket) const {
+  // Over a slow link, everything else would wait for a megabyte of uploads. The members may also
+  // replicate them as one batch, so that all of them are late.
+  const bool uploads = kind_ == Kind::kWrite && ticket.weight_ > kMaxSmallWeight;
+  if (uploads || kind_ == Kind::kLogin) return Window::kInitialSize / 4;
+  return starts_small() ? Window::kInitialSize / 2 : Window::kInitialSize;
+}
+
+// Even one call of each host can be too many.
+bool Group::should_rest(uint64_t now_us) const {
+  constexpr uint64_t kSlowUs = 300'000;
+  constexpr uint64_t kMaxRestUs = 4'000'000;
+  return may_starve_members() && window_.delay_us() > kSlowUs &&
+         now_us < answered_us_ + std::min(4 * window_.delay_us(), kMaxRestUs);
+}
+
 bool Group::has_room(const Ticket& ticket, uint64_t now_us) const {
   if (in_flight_ == 0 || in_flight_ + ticket.weight_ <= window_.limit()) return true;
   // Only the answer to a later call frees the places of abandoned ones, so one passes now and then.
-  return awaited_ == 0 && now_us >= placed_us_ + 4 * window_.allowed_latency_us();
+  return awaited_ == 0 &&
+         now_us >= placed_us_ + (may_starve_members() ? kStarvedSilenceUs
+                                                      : 4 * window_.allowed_latency_us());
 }
 
 // A call that has hardly waited is sent in any case, as it would be on a direct connection.
@@ -114,7 +141,8 @@ bool Group::is_bulk(const Ticket& ticket) const {
 }
 
 void Group::advance(uint64_t now_us) {
-  const uint64_t silence_us = std::max(kMinSilenceUs, 2 * window_.allowed_latency_us());
+  const uint64_t silence_us = std::max(may_starve_members() ? kStarvedSilenceUs : kMinSilenceUs,
+                                       2 * window_.allowed_latency_us());
   // While answers arrive in order, a call is not silent, but behind the others.
   const bool all_silent = answered_us_ + silence_us <= now_us;
   while (!placed_.empty() && placed_.front()->active_us_ + silence_us <= now_us &&
@@ -176,7 +204,8 @@ void Group::end_sent(Ticket& ticket, Ending ending, size_t response_bytes, uint6
   }
   // The time until a client gave up is a lower bound. It shows overload if it is long, and the
   // members were working meanwhile.
-  const bool working = std::max(answered_us_, members_.working_us) > now_us - latency_us / 2;
+  const bool working =
+      may_starve_members() || std::max(answered_us_, members_.working_us) > now_us - latency_us / 2;
   if (ending == Ending::kAnswered ||
       (ending == Ending::kAbandoned && working && delay_us > window_.allowed_us())) {
     window_.on_answer(ticket.round_,

@@ -23,11 +23,12 @@ namespace gatehouse::queue {
 struct Members {
   uint64_t round_trip_us = 0;
   uint64_t working_us = 0;  // when they were last seen to apply writes
+  bool starved = false;     // none of them answers even a trivial call promptly
 };
 
 class Group {
  public:
-  explicit Group(const Members& members) : members_(members) {}
+  Group(const Members& members, Kind kind) : members_(members), kind_(kind) {}
 
   bool idle() const { return sent_ == 0 && abandoned_.empty() && turns_.empty(); }
   size_t calls() const { return sent_ + turns_.calls(); }
@@ -54,6 +55,13 @@ class Group {
     bool spare;
   };
 
+  // Then a silent call is probably still running, rather than stalled.
+  bool may_starve_members() const {
+    return members_.starved && (kind_ == Kind::kList || kind_ == Kind::kLogin);
+  }
+  bool starts_small() const;
+  uint64_t first_burst(const Ticket& ticket) const;
+  bool should_rest(uint64_t now_us) const;
   bool has_room(const Ticket& ticket, uint64_t now_us) const;
   bool is_too_late(const Ticket& ticket, uint64_t now_us) const;
   bool is_bulk(const Ticket& ticket) const;
@@ -65,6 +73,7 @@ class Group {
   void free_abandoned_before(uint64_t sequence);
 
   const Members& members_;
+  const Kind kind_;
   Window window_;
   Turns turns_;
   uint32_t response_weight_ = 1;  // of the last response

@@ -95,7 +95,7 @@ void Window::end_drain() {
       std::max(round_trip_us_ + delay_us_, timing_.began_us - drain_->began_us);
   delay_us_ = timing_.total_delay_us / timing_.answered;
   // Beside another client's load, a single measurement can be far too low.
-  const uint64_t former_us = drained_base_us_ != 0 ? drained_base_us_ : 2 * delay_us_;
+  const uint64_t former_us = drained_base_us_ != 0 ? drained_base_us_ * 3 / 4 : delay_us_ * 3 / 2;
   base_us_ = std::max(delay_us_, std::min(base_us_, former_us));
   drained_base_us_ = delay_us_;
   const uint64_t fitting =
@@ -120,7 +120,7 @@ void Window::end_round() {
     if (former_us > allowed_us() || delay_us_ > 3 * allowed_us()) shrink();
     return;
   }
-  if (!ever_cut_ && timing_.sample_in_flight >= kUnknownWeight) open();
+  if (!ever_cut_ && timing_.sample_in_flight >= kUnknownWeight && delay_us_ < kTargetUs) open();
   if (std::exchange(full_, false)) grow();
 }
 
@@ -141,7 +141,7 @@ void Window::update_base() {
 // many round trips, so the longer those are, the more delay is risked once.
 void Window::open() {
   constexpr uint64_t kRoundTripsAtStake = 16;
-  constexpr uint64_t kMaxRiskUs = 1'000'000;
+  constexpr uint64_t kMaxRiskUs = 500'000;
   const uint64_t risk_us = std::min(kRoundTripsAtStake * round_trip_us_, kMaxRiskUs);
   const uint64_t affordable =
       delay_us_ < kQuickUs ? UINT64_MAX : timing_.sample_in_flight * risk_us / delay_us_;
@@ -172,16 +172,7 @@ void Window::next_round() {
   drain_.reset();
 }
 
-// The members may replicate a whole burst as one batch, and over a slow link, all of it would be late.
-// A smaller first burst costs a further round trip, so it grows with the distance.
-void Window::expect_uploads() {
-  constexpr uint64_t kUsPerUnit = 10;
-  if (size_ != kInitialSize) return;
-  size_ = std::clamp(round_trip_us_ / kUsPerUnit, kInitialSize / 4, kInitialSize);
-}
-
 void Window::on_idle() {
-  size_ = std::max(size_, kInitialSize);
   drained_base_us_ = 0;
   ever_cut_ = false;
   cut_.reset();

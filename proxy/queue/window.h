@@ -15,6 +15,7 @@
 // Pure: time comes in with each call. One thread at a time.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -64,10 +65,10 @@ class Window {
   void on_silent() {
     if (drain_) next_round();
   }
-  // Nothing is in flight or waiting. The next burst gets at least the initial window.
+  // Nothing is in flight or waiting.
   void on_idle();
-  // That burst begins with a large write.
-  void expect_uploads();
+  // The first call after that gets a window of at least this size.
+  void begin_burst(uint64_t size) { size_ = std::max(size_, size); }
 
  private:
   struct Timing {
@@ -107,7 +108,7 @@ class Window {
   void grow();
   void next_round();
 
-  uint64_t size_ = kInitialSize;
+  uint64_t size_ = kMinSize;
   uint64_t base_us_ = 0;
   uint64_t drained_base_us_ = 0;  // as the last drain found it
   uint64_t delay_us_ = 0;

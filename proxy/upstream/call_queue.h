@@ -39,6 +39,7 @@ class CallQueue final : private env::TurnEndHook {
     uint64_t round_trip_ms = UINT64_MAX;
     uint64_t term = 0;
     uint64_t applied_index = 0;
+    uint64_t probe_ms = UINT64_MAX;  // of the fastest member that answers
   };
 
   // Executor::now_us() plus `clock_offset_us` is the clock by which the windows drain.
@@ -57,6 +58,7 @@ class CallQueue final : private env::TurnEndHook {
   // The latest that the probes have found.
   void on_members(const Members& members);
 
+  bool holds(std::string_view client) const { return queue_.holds(client); }
   std::vector<queue::Backlog> backlogs() const { return queue_.backlogs(now_us()); }
   // An item for each client that is being held.
   void describe(debug::Part& part) const;

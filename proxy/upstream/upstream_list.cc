@@ -80,7 +80,9 @@ void Upstream::follow_list() {
 void Upstream::update_queue() {
   CallQueue::Members members{.round_trip_ms = round_trip_ms()};
   for (const auto& endpoint : endpoints_) {
-    if (!endpoint->usable() || endpoint->status() == nullptr) continue;
+    if (!endpoint->usable()) continue;
+    members.probe_ms = std::min(members.probe_ms, endpoint->status_took_ms());
+    if (endpoint->status() == nullptr) continue;
     members.term = std::max(members.term, endpoint->term());
     members.applied_index = std::max(members.applied_index, endpoint->status()->applied_index);
   }

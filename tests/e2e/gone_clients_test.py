@@ -73,6 +73,25 @@ class GoneClients(Case):
                         sock.close()
                     wait_for(lambda port=port: forgotten_sockets(port) == 0, "all sockets to be closed", 10)
 
+    def test_a_write_that_waits_in_the_proxy_is_never_sent(self):
+        proxy = self.proxy(self.cluster.endpoints, "--threads=1")
+        keys = {"key": b64("/gone/"), "range_end": b64("/gone0")}
+
+        def waiting():
+            return support.total(support.metrics(proxy.port), "gatehouse_proxy_queue_waiting_calls")
+
+        self.assertEqual(try_post(proxy.port, "/v3/kv/range", {"key": b64("k")})[0], 200)
+        with contextlib.ExitStack() as stack:
+            self.cluster.members[0].pause()
+            stack.callback(self.cluster.members[0].resume)
+            clients = [begin(proxy.port, "/v3/kv/txn", {"success": [{"request_range": keys}, {"request_put": {"key": b64(f"/gone/{i}")}}]})
+                       for i in range(200)]
+            wait_for(lambda: waiting() > 150, "the writes to wait")
+            for client in clients:
+                client.close()
+            wait_for(lambda: waiting() == 0, "the queue to be empty", 10)
+        self.assertLess(int(try_post(proxy.port, "/v3/kv/range", keys)[1].get("count", 0)), 100)
+
     def test_who_has_only_said_all_is_answered(self):
         for server, port in self.ports().items():
             with self.subTest(server=server), begin(port, "/v3/kv/put", {"key": b64("k"), "value": b64("v")}) as sock:

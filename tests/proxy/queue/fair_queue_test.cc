@@ -15,6 +15,8 @@ class FairQueueTest : public ::testing::Test {
   };
   static constexpr Demand kList = {Kind::kList, 1, kUnknownWeight};
 
+  FairQueueTest() { queue_.set_round_trip(10'000); }
+
   Call& call(const std::string& client, Demand demand = kList, uint64_t deadline_us = UINT64_MAX) {
     Call& added = calls_.emplace_back();
     added.client = client;
@@ -165,15 +167,40 @@ TEST_F(FairQueueTest, SilentCallsLoseTheirPlacesButTransfersDoNot) {
   EXPECT_EQ(released(), "h");
 }
 
-TEST_F(FairQueueTest, TheFirstBurstOfLargeWritesGrowsWithTheDistance) {
-  const auto burst = [this](size_t space) {
+TEST_F(FairQueueTest, ListsKeepTheirPlacesWhileTheMembersAreStarved) {
+  fill();
+  for (int i = 0; i < 5; ++i) call("heavy");
+  for (size_t i = 0; i < 6; ++i) end(i, Ending::kAbandoned);
+  queue_.set_members_starved(true);
+  now_us_ = 1'900'000;
+  EXPECT_EQ(released(), "");
+  queue_.set_members_starved(false);
+  EXPECT_EQ(released(), "hhhh");
+}
+
+TEST_F(FairQueueTest, TheFirstBurstDependsOnTheCallsAndTheDistance) {
+  const auto burst = [this](const Demand& demand) {
     size_t sent = 0;
-    while (!call("a", {Kind::kWrite, space, 16}).waiting()) ++sent;
-    return sent - 2;  // the spare places
+    while (!call(std::to_string(demand.space), demand).waiting()) ++sent;
+    return sent;
   };
-  EXPECT_EQ(burst(1), 32U);
-  queue_.set_round_trip(30'000);
-  EXPECT_EQ(burst(2), 128U);
+  EXPECT_EQ(burst({Kind::kWrite, 1, 1}), 2048U + 2);
+  EXPECT_EQ(burst({Kind::kWrite, 2, 16}), 32U + 2);
+  EXPECT_EQ(burst({Kind::kLogin, 3, kUnknownWeight}), 1U);
+  EXPECT_EQ(burst({Kind::kList, 4, kUnknownWeight}), 4U + 2);
+  queue_.set_round_trip(1000);
+  EXPECT_EQ(burst({Kind::kList, 5, kUnknownWeight}), 2U);
+}
+
+TEST_F(FairQueueTest, SlowListsPauseWhileTheMembersAreStarved) {
+  fill();
+  call("heavy");
+  queue_.set_members_starved(true);
+  now_us_ = 500'000;
+  for (size_t i = 0; i < 6; ++i) end(i, Ending::kAnswered);
+  EXPECT_EQ(released(), "");
+  queue_.set_members_starved(false);
+  EXPECT_EQ(released(), "h");
 }
 
 TEST_F(FairQueueTest, ANewLeaderGetsAFullWindow) {

@@ -11,7 +11,7 @@ namespace {
 constexpr Demand kSmallPut = {Kind::kWrite, 1, 1};
 constexpr Demand kLargePut = {Kind::kWrite, 1, weight_of(4000)};
 constexpr Demand kList = {Kind::kList, 1, kUnknownWeight};
-constexpr Demand kLogin = {Kind::kLogin, 0, kLoginWeight};
+constexpr Demand kLogin = {Kind::kLogin, 0, kUnknownWeight};
 
 Application bystander(Demand demand = {Kind::kWrite, 2, 1}) {
   return {.demand = demand, .cost_us = 101, .interval_us = 100 * kMs, .timeout_us = 2 * kSecond};
