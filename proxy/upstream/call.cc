@@ -94,7 +94,8 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
       handler_(handler),
       sender_(sender) {
   upstream_.retry_budget_.on_call();
-  urgent_ = for_leader_;
+  // The proxy's own transfers are the calls that time out on silence.
+  urgent_ = for_leader_ || (!kind.stream && options_.max_silence_ms == 0);
   options_.cancels_promptly = rpc_ != nullptr && rpc_->waits;
   const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
   if (!exempt && rpc::find(options_.metadata, usage::kForwardedFor)) turn_ = Turn::kAwaitsRequest;
@@ -278,6 +279,17 @@ void Call::move_away(const Status& why) {
   if (decision.may_hold && hold()) return;
   // Outside the retry budget, which protects a failing cluster: another member is known to serve.
   if (decision.retry == Retry::kNone || !repeat()) handler_.on_finish(decision.result);
+}
+
+void Call::repeat_on_bypass() {
+  if (!urgent_ || on_bypass_ || kind_.stream || kind_.repeat == Repeat::kNever || !repeatable_ ||
+      headers_passed_ || first_part_us_ || rpc_ == nullptr || rpc_->work == etcd::Work::kLogin ||
+      upstream_.executor().now_us() - started_us_ < Endpoint::kBypassAfterMs * 1000 / 2) {
+    return;
+  }
+  attempt_.reset();
+  endpoint_->on_call_ended(*this, nullptr);
+  start_attempt(*endpoint_);
 }
 
 bool Call::needs_connection() const {

@@ -115,7 +115,9 @@ void Endpoint::on_probe_answer(const StatusProbe::Answer& answer) {
       },
       reports);
   upstream_.on_probed(*this, answer.result.status);
-  if (!had_bypass && connection_.has_bypass()) move_keep_alives();
+  if (had_bypass || !connection_.has_bypass()) return;
+  for (Call* call : std::vector(in_flight_)) call->repeat_on_bypass();
+  move_keep_alives();
 }
 
 // Returns nothing if the outcome says nothing about the member.
