@@ -68,7 +68,8 @@ Ticket* FairQueue::next(uint64_t now_us) {
 }
 
 bool FairQueue::may_exceed(Ticket& ticket, size_t limit) {
-  CHECK(ticket.state_ == Ticket::State::kPlaced && !ticket.excess_);
+  CHECK(!ticket.waiting() && !ticket.excess_);
+  if (ticket.state_ != Ticket::State::kPlaced) return true;  // it has been delayed since its turn
   if (ticket.group_->excess() == kMaxExcess) return false;
   const size_t light = std::min(limit, kMaxExcess);
   size_t calls = 0;  // including this one

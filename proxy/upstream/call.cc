@@ -163,8 +163,7 @@ void Call::dispatch() {
 Result<Endpoint*> Call::pick_first() {
   Result<Endpoint*> first = upstream_.pick_first(kind_, for_leader_);
   if (first.ok() || first.status().code() != StatusCode::kResourceExhausted) return first;
-  // A call that has been held after an attempt has no place in the queue.
-  kind_.unlimited = !entered() || upstream_.queue_.may_exceed(*this, upstream_.options_.max_calls);
+  kind_.unlimited = upstream_.queue_.may_exceed(*this, upstream_.options_.max_calls);
   if (kind_.unlimited) return upstream_.pick_first(kind_, for_leader_);
   upstream_.metrics_.requests_refused.add();
   return first;

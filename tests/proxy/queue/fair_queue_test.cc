@@ -153,6 +153,8 @@ TEST_F(FairQueueTest, OnlyAFewCallsOfLightClientsExceedALimit) {
   end(kLimit + 1, Ending::kAnswered);
   EXPECT_FALSE(queue_.may_exceed(call("e", put), 1));
   EXPECT_TRUE(queue_.may_exceed(call("f", put), 1));
+  queue_.free_places();
+  EXPECT_TRUE(queue_.may_exceed(calls_[0], 1));
 }
 
 TEST_F(FairQueueTest, SilentCallsLoseTheirPlacesButTransfersDoNot) {
