@@ -5,38 +5,53 @@
 // Thread: the stream's.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "common/web/stream_decorator.h"
 #include "etcd/usage/forwarded.h"
-#include "proxy/upstream/call_queue.h"
+#include "proxy/upstream/upstream.h"
 
 namespace gatehouse::proxy {
 
 class QueuedRequest final : public web::StreamDecorator {
  public:
-  // `queue` must outlive the handler.
+  // `members` must outlive the handler.
   static std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream,
-                                                    const upstream::CallQueue& queue,
+                                                    upstream::Upstream& members,
                                                     const web::StartHandler& start) {
     if (stream.http_major() != 1) return start(stream);
-    return std::unique_ptr<http::StreamHandler>(new QueuedRequest(stream, queue, start));
+    return std::unique_ptr<http::StreamHandler>(new QueuedRequest(stream, members, start));
   }
 
   ~QueuedRequest() override { destroy_handler(); }
 
+  // The server asks this once, when the client's direction ends. A request of several steps can reach
+  // the queue later, so it is watched from then on.
   bool waits_for_others() const override {
-    return StreamDecorator::waits_for_others() || queue_.holds(usage::client_name(peer().address));
+    timer_.arm(kPollMs);
+    return StreamDecorator::waits_for_others() || is_held();
+  }
+
+  void on_abort(const http::Abort& why) override {
+    timer_.cancel();
+    StreamDecorator::on_abort(why);
   }
 
  private:
-  QueuedRequest(http::ServerStream& stream, const upstream::CallQueue& queue,
+  static constexpr uint64_t kPollMs = 20;
+
+  QueuedRequest(http::ServerStream& stream, upstream::Upstream& members,
                 const web::StartHandler& start)
-      : StreamDecorator(stream), queue_(queue) {
+      : StreamDecorator(stream), members_(members) {
     start_handler(start);
   }
 
-  const upstream::CallQueue& queue_;
+  bool is_held() const { return members_.queue().holds(usage::client_name(peer().address)); }
+  void poll() { is_held() ? abort(http::ErrorCode::kCancel) : timer_.arm(kPollMs); }
+
+  upstream::Upstream& members_;
+  mutable env::Timer timer_{members_.executor(), [this] { poll(); }};
 };
 
 }  // namespace gatehouse::proxy

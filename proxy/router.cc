@@ -211,7 +211,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
     if (auto handler = route->start_trusted(stream)) return handler;
   }
   if (route == nullptr || !row->options.rate_limited) return as_caller(stream, route, serve);
-  return QueuedRequest::start(stream, route->members().queue(),
+  return QueuedRequest::start(stream, route->members(),
                               [&](auto& request) { return as_caller(request, route, serve); });
 }
 

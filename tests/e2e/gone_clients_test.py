@@ -11,6 +11,7 @@ from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64, try_post
+from tests.lib.relay import Relay
 
 CLOSE_WAIT = "08"  # of /proc/net/tcp
 
@@ -91,6 +92,22 @@ class GoneClients(Case):
                 client.close()
             wait_for(lambda: waiting() == 0, "the queue to be empty", 10)
         self.assertLess(int(try_post(proxy.port, "/v3/kv/range", keys)[1].get("count", 0)), 100)
+
+    def test_a_later_step_does_not_wait_for_a_client_that_has_left(self):
+        relay = self.enterContext(Relay(self.cluster.endpoints[0]))
+        proxy = self.proxy([relay.endpoint], "--threads=1", "--enable-v2")
+        self.assertEqual(cluster.http_get(proxy.port, "/v2/keys/steps/late")[0], 404)
+        relay.request_delay_s = 0.3
+        others = [self.enterContext(begin(proxy.port, f"/v2/keys/steps/k{i}?value=v", None, "PUT")) for i in range(200)]
+        wait_for(lambda: support.total(support.metrics(proxy.port), "gatehouse_proxy_queue_waiting_calls") > 100, "the writes to wait")
+        # Its lease is granted first, in another group.
+        with begin(proxy.port, "/v2/keys/steps/late?value=v&ttl=60", None, "PUT") as late:
+            late.shutdown(socket.SHUT_WR)
+            self.assertEqual(support.read_all(late), b"")
+        relay.request_delay_s = 0
+        for other in others:
+            self.assertIn(b" 201 ", other.recv(100))
+        self.assertEqual(cluster.http_get(proxy.port, "/v2/keys/steps/late?quorum=true")[0], 404)
 
     def test_who_has_only_said_all_is_answered(self):
         for server, port in self.ports().items():
