@@ -50,7 +50,7 @@ void Operations::add_transaction(std::string_view message, int depth) {
     lists = true;  // it may contain anything
     return;
   }
-  for (codec::ProtoFields part(message); !lists && part.next();) {
+  for (codec::ProtoFields part(message); part.next();) {
     if (!part.is_bytes()) continue;
     if (part.number() == fields::TxnRequest::kCompare) {
       add_read(part.bytes(), fields::Compare::kKey, fields::Compare::kRangeEnd);
@@ -80,7 +80,7 @@ std::string_view name_of(Kind kind) {
 std::string_view directory_of(std::string_view key, size_t depth) {
   size_t end = 0;
   for (size_t i = 1; i < key.size() && depth > 0; ++i) {
-    if (key[i] >= '0' && key[i] <= '9') break;
+    if (key[i - 1] == '/' && key[i] >= '0' && key[i] <= '9') break;
     if (key[i] != '/') continue;
     end = i + 1;
     --depth;
@@ -113,10 +113,15 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
       break;
   }
   const std::string_view key = found.key.substr(std::min(namespace_bytes, found.key.size()));
-  // One application's lists can differ in size by any factor, so they are told apart more finely.
-  if (found.lists)
-    return {Kind::kList, hash(directory_of(key, 2)), std::max(weight, kUnknownWeight)};
-  return {found.writes ? Kind::kWrite : Kind::kRead, hash(directory_of(key, 1)), weight};
+  // A small write must not take turns with uploads, nor a lock's transaction with plain lists.
+  constexpr uint32_t kMaxMediumWeight = 64;
+  const size_t cost = (weight > kMaxSmallWeight ? 1U : 0U) + (weight > kMaxMediumWeight ? 1U : 0U) +
+                      (found.writes ? 4U : 0U);
+  const Kind kind = found.lists ? Kind::kList : (found.writes ? Kind::kWrite : Kind::kRead);
+  return {.kind = kind,
+          .space = hash(directory_of(key, 2)) + cost,
+          .weight = found.lists ? std::max(weight, kUnknownWeight) : weight,
+          .region = hash(directory_of(key, 1)) + cost};
 }
 
 }  // namespace gatehouse::queue

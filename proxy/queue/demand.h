@@ -25,14 +25,17 @@ constexpr uint32_t weight_of(size_t bytes) { return static_cast<uint32_t>(1 + by
 
 struct Demand {
   Kind kind = Kind::kRead;
-  // A hash of the directory that the request's first key is in. Applications keep their keys in
-  // different directories, so this tells them apart however many connections they use.
+  // A hash of the first two directories of the request's first key, and of its rough cost.
+  // Applications keep their keys in different directories, so this tells them apart however many
+  // connections they use.
   size_t space = 0;
   uint32_t weight = 1;
+  // The same with only the first directory.
+  size_t region = space;
 };
 
 // The directory that Demand::space stands for: the first `depth` names of the key, up to the first
-// one that has a digit. "/app/jobs/17/state" is in "/app/jobs/" at any depth above 1.
+// one that begins with a digit. "/app/17/state" is in "/app/" at any depth.
 std::string_view directory_of(std::string_view key, size_t depth);
 
 // `rpc.work` is not kExempt. The first `namespace_bytes` of each key are the same for all clients.

@@ -31,29 +31,37 @@ bool FairQueue::enter(Ticket& ticket, const Demand& demand, std::string_view cli
 FairQueue::Slot& FairQueue::slot_for(const Demand& demand, size_t costly_client) {
   Slots& slots = slots_[static_cast<size_t>(demand.kind)];
   const auto own = std::ranges::find(slots, demand.space, &Slot::space);
-  if (own != slots.end() && (costly_client == 0 || !own->group->idle())) return *own;
+  if (own != slots.end() && !own->group->idle()) return *own;
 
+  struct Busy {
+    size_t count = 0;
+    Slot* lightest = nullptr;
+    void add(Slot& slot) {
+      if (count++ == 0 || slot.group->calls() < lightest->group->calls()) lightest = &slot;
+    }
+  };
+  Busy all;
+  Busy of_client;
+  Busy of_region;
   Slot* unused = nullptr;
-  Slot* lightest_of_client = nullptr;
-  size_t groups_of_client = 0;
   for (Slot& slot : slots) {
     if (slot.group->idle()) {
       if (unused == nullptr || slot.used_us < unused->used_us) unused = &slot;
-    } else if (costly_client != 0 && slot.costly_client == costly_client) {
-      if (groups_of_client++ == 0 || slot.group->calls() < lightest_of_client->group->calls()) {
-        lightest_of_client = &slot;
-      }
+      continue;
     }
+    all.add(slot);
+    if (costly_client != 0 && slot.costly_client == costly_client) of_client.add(slot);
+    if (slot.region == demand.region) of_region.add(slot);
   }
-  if (groups_of_client >= kGroupsPerClient) return *lightest_of_client;
+  if (of_client.count >= kGroupsPerClient) return *of_client.lightest;
+  if (of_region.count >= kGroupsPerRegion) return *of_region.lightest;
   if (own != slots.end()) return *own;
   if (slots.size() < kGroupsPerKind) {
-    return slots.emplace_back(Slot{demand.space, std::make_unique<Group>(members_, demand.kind)});
+    return slots.emplace_back(
+        Slot{demand.space, demand.region, std::make_unique<Group>(members_, demand.kind)});
   }
-  if (unused == nullptr) {
-    return *std::ranges::min_element(slots, {},
-                                     [](const Slot& each) { return each.group->calls(); });
-  }
+  if (unused == nullptr) return *all.lightest;
+  unused->region = demand.region;
   unused->space = demand.space;
   unused->group->forget_costs();
   return *unused;

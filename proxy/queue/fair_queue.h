@@ -26,6 +26,8 @@ class FairQueue {
   static constexpr size_t kGroupsPerKind = 16;
   // A connection's lists and large writes get no more windows, however many spaces they are in.
   static constexpr size_t kGroupsPerClient = 2;
+  // Nor does an application with countless subdirectories take all groups.
+  static constexpr size_t kGroupsPerRegion = 3;
   // While calls wait, next() must be called at least this often, and after each end().
   static constexpr uint64_t kPollMs = 50;
   // See may_exceed().
@@ -59,8 +61,9 @@ class FairQueue {
   void set_round_trip(uint64_t round_trip_us) { members_.round_trip_us = round_trip_us; }
   // The members have been seen to apply writes, so calls that time out are not just stalled.
   void on_members_working(uint64_t now_us) { members_.working_us = now_us; }
-  // No member answers even a trivial call promptly, so lists and logins may have used up their CPUs.
-  void set_members_starved(bool starved) { members_.starved = starved; }
+  // The delay of a trivial call at the fastest member. If it is long, lists and logins may have used
+  // up the members' CPUs.
+  void set_probe_delay(uint64_t delay_us) { members_.probe_delay_us = delay_us; }
   bool has_waiting() const { return !backlogged_.empty(); }
   // Whether a call of this client is waiting for its turn.
   bool holds(std::string_view client) const;
@@ -71,6 +74,7 @@ class FairQueue {
  private:
   struct Slot {
     size_t space;
+    size_t region;
     std::unique_ptr<Group> group;
     size_t costly_client = 0;  // a hash of the last call's client; 0 if that call was small
     uint64_t used_us = 0;

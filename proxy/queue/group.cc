@@ -107,11 +107,16 @@ uint64_t Group::first_burst(const Ticket& ticket) const {
   return starts_small() ? Window::kInitialSize / 2 : Window::kInitialSize;
 }
 
-// Even one call of each host can be too many.
+bool Group::may_starve_members() const {
+  constexpr uint64_t kSlowProbeUs = 200'000;
+  return members_.probe_delay_us > kSlowProbeUs && (kind_ == Kind::kList || kind_ == Kind::kLogin);
+}
+
+// Even one call of each host can be too many. Calls that are no slower than a probe are not the cause.
 bool Group::should_rest(uint64_t now_us) const {
-  constexpr uint64_t kSlowUs = 300'000;
+  constexpr uint64_t kSlowUs = 100'000;
   constexpr uint64_t kMaxRestUs = 4'000'000;
-  return may_starve_members() && window_.delay_us() > kSlowUs &&
+  return may_starve_members() && window_.delay_us() > members_.probe_delay_us * 5 / 4 + kSlowUs &&
          now_us < answered_us_ + std::min(4 * window_.delay_us(), kMaxRestUs);
 }
 

@@ -23,7 +23,7 @@ namespace gatehouse::queue {
 struct Members {
   uint64_t round_trip_us = 0;
   uint64_t working_us = 0;  // when they were last seen to apply writes
-  bool starved = false;     // none of them answers even a trivial call promptly
+  uint64_t probe_delay_us = 0;
 };
 
 class Group {
@@ -56,9 +56,7 @@ class Group {
   };
 
   // Then a silent call is probably still running, rather than stalled.
-  bool may_starve_members() const {
-    return members_.starved && (kind_ == Kind::kList || kind_ == Kind::kLogin);
-  }
+  bool may_starve_members() const;
   bool starts_small() const;
   uint64_t first_burst(const Ticket& ticket) const;
   bool should_rest(uint64_t now_us) const;

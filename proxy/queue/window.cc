@@ -162,7 +162,9 @@ void Window::grow() {
   const uint64_t used = timing_.sample_in_flight;
   const uint64_t fitting = used * allowed_latency_us() / (round_trip_us_ + delay_us_ + 1);
   // On a long link, the two latencies are close to each other even if nothing is queued.
-  const bool unqueued = delay_us_ < allowed_us() / 4;
+  // So are they with a long base, where a window of one call could never grow by a whole one.
+  const bool unqueued =
+      delay_us_ < allowed_us() / 4 || (base_us_ > kHarmfulUs / 2 && delay_us_ < base_us_ * 9 / 8);
   size_ = std::max(size_, unqueued ? 2 * used : std::min(2 * used, fitting));
 }
 

@@ -67,10 +67,9 @@ void CallQueue::poll() {
 
 void CallQueue::on_members(const Members& members) {
   if (members.round_trip_ms != UINT64_MAX) queue_.set_round_trip(members.round_trip_ms * 1000);
-  constexpr uint64_t kSlowProbeMs = 200;
-  queue_.set_members_starved(members.probe_ms == UINT64_MAX ||
-                             members.probe_ms >
-                                 std::min(members.round_trip_ms, members.probe_ms) + kSlowProbeMs);
+  constexpr uint64_t kUnansweredMs = 2000;
+  const uint64_t delay_ms = members.probe_ms - std::min(members.round_trip_ms, members.probe_ms);
+  queue_.set_probe_delay(1000 * (members.probe_ms == UINT64_MAX ? kUnansweredMs : delay_ms));
   if (members.term == 0) return;  // no member has reported
   if (members.applied_index > members_.applied_index) queue_.on_members_working(now_us());
   // Writes that went to the former leader must not keep new ones from the next.

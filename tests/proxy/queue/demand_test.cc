@@ -26,6 +26,7 @@ TEST(Demand, DirectoriesLeaveOutNamesAndNumbers) {
   EXPECT_EQ(directory_of("/app/jobs/a", 1), "/app/");
   EXPECT_EQ(directory_of("/app/jobs/a/b", 2), "/app/jobs/");
   EXPECT_EQ(directory_of("/app/17/state", 2), "/app/");
+  EXPECT_EQ(directory_of("/v2/pg15/leader", 2), "/v2/pg15/");
   EXPECT_EQ(directory_of("app/key", 2), "app/");
   EXPECT_EQ(directory_of("/key", 1), "");
   EXPECT_EQ(directory_of("", 1), "");
@@ -35,7 +36,11 @@ TEST(Demand, WritesWeighTheirSizeAndAreToldApartByDirectory) {
   EXPECT_EQ(put("/a/k").kind, Kind::kWrite);
   EXPECT_EQ(put("/a/k").weight, 1U);
   EXPECT_EQ(put("/a/k", 10'000).weight, 20U);
-  EXPECT_EQ(put("/a/k").space, put("/a/other/k").space);
+  EXPECT_EQ(put("/a/b/k").space, put("/a/b/other/k").space);
+  EXPECT_NE(put("/a/b/k").space, put("/a/c/k").space);
+  EXPECT_EQ(put("/a/b/k").region, put("/a/c/k").region);
+  EXPECT_NE(put("/a/k").space, put("/a/k", 10'000).space);
+  EXPECT_NE(put("/a/k").region, put("/a/k", 10'000).region);
   EXPECT_NE(put("/a/k").space, put("/b/k").space);
   EXPECT_EQ(put("/team//a/k", 1, 6).space, put("/a/k").space);
 }
@@ -56,6 +61,8 @@ TEST(Demand, ARangeAnywhereInATransactionMakesItAList) {
   EXPECT_EQ(list.weight, kUnknownWeight);
   *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_range() = range;
   EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kList);
+  EXPECT_NE(demand("KV/Txn", txn).space, list.space) << "it writes too";
+  txn.clear_success();
   EXPECT_EQ(demand("KV/Txn", txn).space, list.space);
 }
 

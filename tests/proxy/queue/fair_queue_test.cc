@@ -90,6 +90,14 @@ TEST_F(FairQueueTest, OneConnectionGetsTwoWindowsForItsLists) {
   EXPECT_FALSE(call("light", {Kind::kList, 5, kUnknownWeight}).waiting());
 }
 
+TEST_F(FairQueueTest, OneDirectoryLeavesGroupsToOthers) {
+  for (size_t i = 0; i < 500; ++i) {
+    call(std::to_string(i),
+         {.kind = Kind::kList, .space = i, .weight = kUnknownWeight, .region = 0});
+  }
+  EXPECT_FALSE(call("light", {Kind::kList, 1000, kUnknownWeight}).waiting());
+}
+
 TEST_F(FairQueueTest, ALoneListIsNotBulkUntilOneWasLarge) {
   EXPECT_FALSE(call("a").bulk());
   EXPECT_TRUE(call("a").bulk());
@@ -173,10 +181,10 @@ TEST_F(FairQueueTest, ListsKeepTheirPlacesWhileTheMembersAreStarved) {
   fill();
   for (int i = 0; i < 5; ++i) call("heavy");
   for (size_t i = 0; i < 6; ++i) end(i, Ending::kAbandoned);
-  queue_.set_members_starved(true);
+  queue_.set_probe_delay(250'000);
   now_us_ = 1'900'000;
   EXPECT_EQ(released(), "");
-  queue_.set_members_starved(false);
+  queue_.set_probe_delay(0);
   EXPECT_EQ(released(), "hhhh");
 }
 
@@ -197,11 +205,11 @@ TEST_F(FairQueueTest, TheFirstBurstDependsOnTheCallsAndTheDistance) {
 TEST_F(FairQueueTest, SlowListsPauseWhileTheMembersAreStarved) {
   fill();
   call("heavy");
-  queue_.set_members_starved(true);
+  queue_.set_probe_delay(250'000);
   now_us_ = 500'000;
   for (size_t i = 0; i < 6; ++i) end(i, Ending::kAnswered);
   EXPECT_EQ(released(), "");
-  queue_.set_members_starved(false);
+  queue_.set_probe_delay(490'000);  // the link has become slow
   EXPECT_EQ(released(), "h");
 }
 

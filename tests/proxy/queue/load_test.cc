@@ -127,6 +127,15 @@ TEST(QueueUnderLoad, ExpensiveCallsUseAllOfALargeMember) {
   EXPECT_GE(neighbor.successes_in(4 * kSecond, 20 * kSecond), 32 * 16 * 10 * 9 / 10);
 }
 
+TEST(QueueUnderLoad, VerySlowCallsUseAllOfALargeMember) {
+  Simulation simulation;
+  simulation.cores = 32;
+  const Application& client =
+      simulation.add({.demand = kList, .cost_us = 500 * kMs, .concurrency = 16});
+  simulation.run(60 * kSecond);
+  EXPECT_GE(client.successes_in(20 * kSecond, 60 * kSecond), 16 * 2 * 40 / 2);
+}
+
 TEST(QueueUnderLoad, ABurstOfSmallCallsTakesNoFurtherRoundTrips) {
   for (const Demand demand : {kSmallPut, kList}) {
     Simulation simulation;
