@@ -213,8 +213,12 @@ void Group::end_sent(Ticket& ticket, Ending ending, size_t response_bytes, uint6
       may_starve_members() || std::max(answered_us_, members_.working_us) > now_us - latency_us / 2;
   if (ending == Ending::kAnswered ||
       (ending == Ending::kAbandoned && working && delay_us > window_.allowed_us())) {
-    window_.on_answer(ticket.round_,
-                      {delay_us, ticket.weight_, response_bytes, ending == Ending::kAbandoned});
+    // The login of an unknown user is refused at once.
+    window_.on_answer(ticket.round_, {.delay_us = delay_us,
+                                      .weight = ticket.weight_,
+                                      .response_bytes = response_bytes,
+                                      .abandoned = ending == Ending::kAbandoned,
+                                      .typical = kind_ != Kind::kLogin});
   } else {
     window_.on_no_answer(ticket.round_);
   }

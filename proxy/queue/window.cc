@@ -73,8 +73,8 @@ void Window::on_answer(Round round, const Answer& answer) {
   ++timing_.answered;
   timing_.abandoned = timing_.abandoned || answer.abandoned;
   timing_.total_delay_us += answer.delay_us;
-  timing_.small_size =
-      std::min(timing_.small_size, kInitialSize * answer.weight / weight_of(answer.response_bytes));
+  const uint64_t small_size = kInitialSize * answer.weight / weight_of(answer.response_bytes);
+  timing_.small_size = std::min(timing_.small_size, answer.typical ? small_size : 0);
   end_call();
 }
 

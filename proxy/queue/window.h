@@ -37,6 +37,7 @@ class Window {
     uint32_t weight = 1;
     size_t response_bytes = 0;
     bool abandoned = false;  // the delay is only the time until the client gave up
+    bool typical = true;     // if this call was cheap, the next ones probably are too
   };
 
   // The weight that may be in flight. A single call may weigh more.
