@@ -44,7 +44,7 @@ struct LaneBatch {
   uint64_t last_id = 0;      // of the proposals
   uint64_t read_ticket = 0;  // reads up to this one are asked for; 0: none
   // One for each proposal, until the replica has admitted them.
-  std::vector<WriteBacklog::Write> writes{};
+  std::vector<WriteBacklog::Write> writes{};  // NOLINT(readability-redundant-member-init): optional
 };
 
 class Lane final : private env::TurnEndHook {

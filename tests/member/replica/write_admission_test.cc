@@ -221,7 +221,8 @@ class CongestedCluster {
       if (connection.empty()) continue;
       const size_t bytes = std::min({left, kSegmentBytes, connection.front().bytes});
       left -= bytes;
-      if ((connection.front().bytes -= bytes) > 0) continue;
+      connection.front().bytes -= bytes;
+      if (connection.front().bytes > 0) continue;
       connection.front().arrive();
       connection.pop_front();
     }

@@ -114,7 +114,7 @@ TEST(QueueUnderLoad, TheFirstBurstOfExpensiveCallsIsHeld) {
         {.demand = demand, .cost_us = 60 * kMs, .concurrency = 200, .connections = 200});
     simulation.run(10 * kSecond);
     EXPECT_LE(simulation.peak_at_member, 12U);
-    EXPECT_GE(neighbor.successes.size(), 2 * 10 * kSecond / (60 * kMs) * 9 / 10);
+    EXPECT_GE(neighbor.successes.size(), 10 * kSecond * 2 / (60 * kMs) * 9 / 10);
   }
 }
 

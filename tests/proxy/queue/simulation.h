@@ -39,7 +39,7 @@ struct Application {
     uint64_t at_us;
     uint64_t took_us;
   };
-  std::vector<Success> successes = {};
+  std::vector<Success> successes = {};  // NOLINT(readability-redundant-member-init): optional
   size_t started = 0;
   size_t failures = 0;
 
@@ -177,7 +177,7 @@ class Simulation {
   std::vector<uint64_t> core_free_us_;
   size_t at_member_ = 0;
   uint64_t now_us_ = 0;
-  std::minstd_rand random_;  // NOLINT(bugprone-random-generator-seed): every run is the same
+  std::minstd_rand random_{1};  // NOLINT(bugprone-random-generator-seed): every run is the same
 };
 
 }  // namespace gatehouse::queue::testing
