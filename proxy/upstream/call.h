@@ -127,7 +127,10 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   // The address of the client's connection. Empty for the proxy's own calls.
   std::string_view client() const;
   void on_request_known();
-  void leave_queue(queue::Ending ending) { upstream_.queue_.end(*this, ending, response_bytes_); }
+  void leave_queue(queue::Ending ending) {
+    // A call that has ended may outlive its upstream.
+    if (entered()) upstream_.queue_.end(*this, ending, response_bytes_);
+  }
   void on_response_bytes(size_t bytes, bool more);
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
