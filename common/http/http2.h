@@ -92,8 +92,8 @@ struct Http2ServerOptions {
 struct Http2ClientOptions {
   // What a paused stream can make us hold; see also ClientStream::widen_window().
   uint32_t stream_window_bytes = 256 * 1024;
-  // Large, so that paused streams do not block the others: a proxy has one for each slow client.
-  uint32_t connection_window_bytes = INT32_MAX;
+  // The initial size; see connection_window.h. Paused streams do not use it up.
+  uint32_t connection_window_bytes = 256 * 1024;
   uint32_t max_frame_size = 16384;
   // As for the server; error texts travel in trailers. A response above it aborts the exchange.
   size_t max_header_list_bytes = 64 * 1024;

@@ -179,7 +179,8 @@ void Http2Core::on_invalid_frame(const nghttp2_frame& frame) const {
 
 void Http2Core::on_data(int32_t id, std::string_view bytes) {
   Http2Stream* stream = find(id);
-  if (stream == nullptr) connection_consumed_ += bytes.size();
+  count_received(bytes.size());
+  if (stream == nullptr) count_consumed(bytes.size());
   if (stream == nullptr || rejected_) return;
   link_.on_body_received(bytes.size(), last_received_ms_);
   if (options_.side == Side::kServer && link_.carries_bulk()) widen_request_windows();
@@ -251,7 +252,7 @@ void Http2Core::on_stream_close(int32_t id, ErrorCode code) {
   Http2Stream* stream = find(id);
   if (stream == nullptr) return;
   stream->closed_ = true;
-  connection_consumed_ += std::exchange(stream->unconsumed_, 0);
+  count_consumed(std::exchange(stream->unconsumed_, 0));
   if (stream->silent_ || stream->over()) {
     stream->on_closed(nullptr);
   } else {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/http/bulk_pacer.h"
+#include "common/http/connection_window.h"
 #include "common/http/exchange.h"
 #include "common/http/flood_guard.h"
 #include "common/http/http2.h"
@@ -136,6 +137,12 @@ class Http2Core {
 
   // ---- receive windows
 
+  // A server renews the connection's window as its handlers consume the bytes. A client does so as
+  // they arrive, because a proxy has a paused stream for each of its slow clients.
+  void count_received(size_t bytes);
+  void count_consumed(size_t bytes) {
+    if (options_.side == Side::kServer) connection_consumed_ += bytes;
+  }
   void update_window(Http2Stream& stream);
   // Does nothing if the stream's window is that wide already.
   void widen_window(const Http2Stream& stream, size_t bytes);
@@ -167,6 +174,7 @@ class Http2Core {
   FloodGuard floods_;
   BulkPacer pacer_;
   LinkGauge link_;
+  ConnectionWindow client_window_{options_.connection_window_bytes};
   std::list<int32_t> held_;  // streams whose large bodies wait, in the order in which they resume
   // A client has a small body to send. nghttp2 would first complete those of all older requests.
   bool small_bodies_first_ = false;

@@ -46,7 +46,7 @@ void Http2Stream::give_back(size_t bytes) {
   if (closed_) return;  // all of it went back when the stream closed
   CHECK_MSG(bytes <= unconsumed_, "consumed() of more than came");
   unconsumed_ -= bytes;
-  core_.connection_consumed_ += bytes;
+  core_.count_consumed(bytes);
   if (!remote_ended_) {
     consumed_unsaid_ += bytes;
     // Smaller amounts wait for company: nghttp2 updates the window by halves.

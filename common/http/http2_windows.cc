@@ -7,6 +7,14 @@
 
 namespace gatehouse::http {
 
+void Http2Core::count_received(size_t bytes) {
+  if (options_.side == Side::kServer) return;
+  connection_consumed_ += bytes;
+  if (!client_window_.on_received(bytes, link_.round_trip_ms(), last_received_ms_)) return;
+  check_submitted(nghttp2_session_set_local_window_size(
+      session(), NGHTTP2_FLAG_NONE, 0, static_cast<int32_t>(client_window_.bytes())));
+}
+
 void Http2Core::update_window(Http2Stream& stream) {
   constexpr uint64_t kProgressIntervalMs = 100;
   const size_t consumed = std::exchange(stream.consumed_unsaid_, 0);

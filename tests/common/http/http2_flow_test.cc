@@ -2,11 +2,13 @@
 // more memory than a window.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <memory>
 #include <random>
 #include <string>
 #include <vector>
 
+#include "common/http/connection_window.h"
 #include "common/http/http2.h"
 #include "tests/common/http/frames.h"
 #include "tests/common/http/recorder.h"
@@ -124,6 +126,38 @@ TEST(Http2Flow, ClientThatDoesNotReadGetsOneWindow) {
   EXPECT_EQ(served.writable, 2);
   EXPECT_EQ(call.body.size(), 600'000u);
   EXPECT_EQ(call.trailers.get("done"), "1");
+}
+
+TEST(ConnectionWindow, GrowsOnlyAsFarAsTheLinkNeeds) {
+  struct Row {
+    uint64_t round_trip_ms;
+    size_t bytes_per_ms;
+    uint32_t kibibytes;
+  };
+  for (const Row row : {Row{0, 400, 256}, Row{20, 2500, 256}, Row{100, 2500, 1024},
+                        Row{0, 125'000, 16 * 1024}, Row{100, 125'000, 64 * 1024}}) {
+    ConnectionWindow window(256 * 1024);
+    for (uint64_t now_ms = 1; now_ms < 10'000; ++now_ms) {
+      window.on_received(row.bytes_per_ms, row.round_trip_ms, now_ms);
+    }
+    EXPECT_EQ(window.bytes() / 1024, row.kibibytes) << row.round_trip_ms << " " << row.bytes_per_ms;
+  }
+}
+
+TEST(Http2Flow, PausedResponsesDoNotUseUpTheClientsConnectionWindow) {
+  Pair pair;
+  std::array<TestCall, 10> calls;
+  for (TestCall& call : calls) {
+    call.consume = false;
+    ASSERT_TRUE(call.start(*pair.client, request_head("POST", "/"), "x"));
+  }
+  pair.run();
+  for (const auto& served : pair.requests.served) {
+    served->stream->send_head(200, {});
+    served->stream->send_body(std::string(2 * kStreamWindow, 'x'));
+  }
+  pair.run();
+  for (const TestCall& call : calls) EXPECT_EQ(call.body.size(), kStreamWindow);
 }
 
 TEST(Http2Flow, ClientIsToldWhenItMaySendOn) {
