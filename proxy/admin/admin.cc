@@ -139,7 +139,8 @@ class Fetch final : public Waiting {
 std::unique_ptr<rpc::ClientCall> check_members(
     upstream::Upstream& upstream, UniqueFunction<void(const std::string& failure)> done) {
   rpc::CallOptions options;
-  options.deadline_ms = upstream.executor().now_ms() + kHealthTimeoutMs;
+  options.deadline_ms =
+      upstream.executor().now_ms() + (upstream.usable() ? kBusyHealthTimeoutMs : kHealthTimeoutMs);
   // etcd can log an error for each anonymous request.
   if (const upstream::Account* account = upstream.options().account) account->sign(options);
   upstream::Target target(upstream, {.repeat = upstream::Repeat::kUntilAnswered});

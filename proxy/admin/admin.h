@@ -14,8 +14,10 @@
 
 namespace gatehouse::admin {
 
-// What etcd's proxy gives the read behind its /health.
+// The time for the read behind /health. It is longer while a member answers the probes, because all
+// proxies of a cluster that is only busy would otherwise leave their load balancers together.
 inline constexpr uint64_t kHealthTimeoutMs = 1000;
+inline constexpr uint64_t kBusyHealthTimeoutMs = 5000;
 inline constexpr uint64_t kFetchTimeoutMs = 5000;
 
 // The check behind /health, /readyz and gRPC health: a linearizable read through the members.

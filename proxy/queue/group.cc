@@ -11,6 +11,8 @@ constexpr size_t kSparePlaces = 2;
 constexpr size_t kMaxClientsForSpares = 8;
 constexpr uint64_t kMinSilenceUs = 1'000'000;
 constexpr uint64_t kStarvedSilenceUs = 8'000'000;
+// The hosts of one application would otherwise take each other's uploads for a slow disk.
+constexpr uint64_t kMaxUploadBaseUs = 600'000;
 
 }  // namespace
 
@@ -21,11 +23,15 @@ void Group::forget_costs() {
 
 bool Group::enter(Ticket& ticket, uint64_t now_us) {
   window_.set_round_trip(members_.round_trip_us);
-  if (idle()) window_.begin_burst(first_burst(ticket));
+  if (idle()) {
+    window_.begin_burst(first_burst(ticket));
+    window_.set_max_base(is_upload(ticket) ? kMaxUploadBaseUs : UINT64_MAX);
+  }
   advance(now_us);
   const bool fits = turns_.empty() && has_room(ticket, now_us);
   if (!fits) window_.on_full();
-  const bool has_spares = window_.has_measured() || !starts_small();
+  // Identical logins leave the queue together, so a flood of them would pass for light clients.
+  const bool has_spares = kind_ != Kind::kLogin && (window_.has_measured() || !starts_small());
   ticket.spare_ = !fits && has_spares && spares_ < kSparePlaces &&
                   turns_.clients() < kMaxClientsForSpares && !turns_.has(ticket.client_name_);
   if (fits || ticket.spare_) {
@@ -92,18 +98,19 @@ void Group::add_excess(Ticket& ticket) {
   ++excess_;
 }
 
-// Many hosts may begin at once, and each of their windows adds to the first burst. Next to the members,
-// or compared with a login, the further round trip costs nothing.
-bool Group::starts_small() const {
-  constexpr uint64_t kNearUs = 5000;
-  return kind_ == Kind::kLogin || (kind_ == Kind::kList && members_.round_trip_us < kNearUs);
+bool Group::is_upload(const Ticket& ticket) {
+  return ticket.kind_ == Kind::kWrite && ticket.weight_ > kMaxSmallWeight;
 }
+
+// Many hosts may begin at once, and each of their windows adds to the first burst. Next to the members,
+// the further round trip costs nothing.
+bool Group::starts_small() const { return kind_ == Kind::kList && members_.are_near(); }
 
 uint64_t Group::first_burst(const Ticket& ticket) const {
   // Over a slow link, everything else would wait for a megabyte of uploads. The members may also
   // replicate them as one batch, so that all of them are late.
-  const bool uploads = kind_ == Kind::kWrite && ticket.weight_ > kMaxSmallWeight;
-  if (uploads || kind_ == Kind::kLogin) return Window::kInitialSize / 4;
+  if (is_upload(ticket)) return Window::kInitialSize / (members_.are_near() ? 16 : 8);
+  if (kind_ == Kind::kLogin) return kUnknownWeight;
   return starts_small() ? Window::kInitialSize / 2 : Window::kInitialSize;
 }
 
@@ -120,7 +127,20 @@ bool Group::should_rest(uint64_t now_us) const {
          now_us < answered_us_ + std::min(4 * window_.delay_us(), kMaxRestUs);
 }
 
+// The members apply writes in order, so another one would only wait there instead of here. The window
+// reacts a whole round later, by which time many hosts can have sent seconds of work.
+bool Group::is_backed_up(uint64_t now_us) const {
+  constexpr uint64_t kMinOverdueUs = 100'000;
+  if (kind_ != Kind::kWrite || in_flight_ <= Window::kMinSize || placed_.empty()) return false;
+  const uint64_t overdue_us =
+      members_.round_trip_us + std::max(kMinOverdueUs, window_.allowed_us() * 5 / 4);
+  const uint64_t oldest_us = placed_.front()->sent_us_;
+  // A quick answer to a later write shows that only the oldest is stuck.
+  return now_us > oldest_us + overdue_us && answered_sent_us_ < oldest_us + overdue_us / 2;
+}
+
 bool Group::has_room(const Ticket& ticket, uint64_t now_us) const {
+  if (is_backed_up(now_us)) return false;
   if (in_flight_ == 0 || in_flight_ + ticket.weight_ <= window_.limit()) return true;
   // Only the answer to a later call frees the places of abandoned ones, so one passes now and then.
   return awaited_ == 0 &&
@@ -146,8 +166,10 @@ bool Group::is_bulk(const Ticket& ticket) const {
 }
 
 void Group::advance(uint64_t now_us) {
-  const uint64_t silence_us = std::max(may_starve_members() ? kStarvedSilenceUs : kMinSilenceUs,
-                                       2 * window_.allowed_latency_us());
+  // The logins of many hosts can starve the members before a probe has shown it.
+  const bool starved = may_starve_members() || kind_ == Kind::kLogin;
+  const uint64_t silence_us =
+      std::max(starved ? kStarvedSilenceUs : kMinSilenceUs, 2 * window_.allowed_latency_us());
   // While answers arrive in order, a call is not silent, but behind the others.
   const bool all_silent = answered_us_ + silence_us <= now_us;
   while (!placed_.empty() && placed_.front()->active_us_ + silence_us <= now_us &&
@@ -198,6 +220,7 @@ void Group::end_sent(Ticket& ticket, Ending ending, size_t response_bytes, uint6
   if (ending == Ending::kAnswered) {
     answered_sequence_ = std::max(answered_sequence_, ticket.sequence_);
     answered_us_ = now_us;
+    answered_sent_us_ = std::max(answered_sent_us_, ticket.sent_us_);
     free_abandoned_before(answered_sequence_);
   } else if (ending == Ending::kAbandoned && had_place && ticket.sequence_ > answered_sequence_) {
     abandoned_.emplace(ticket.sequence_,

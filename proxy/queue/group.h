@@ -24,6 +24,8 @@ struct Members {
   uint64_t round_trip_us = 0;
   uint64_t working_us = 0;  // when they were last seen to apply writes
   uint64_t probe_delay_us = 0;
+
+  bool are_near() const { return round_trip_us < 5000; }
 };
 
 class Group {
@@ -55,11 +57,13 @@ class Group {
     bool spare;
   };
 
+  static bool is_upload(const Ticket& ticket);
   // Then a silent call is probably still running, rather than stalled.
   bool may_starve_members() const;
   bool starts_small() const;
   uint64_t first_burst(const Ticket& ticket) const;
   bool should_rest(uint64_t now_us) const;
+  bool is_backed_up(uint64_t now_us) const;
   bool has_room(const Ticket& ticket, uint64_t now_us) const;
   bool is_too_late(const Ticket& ticket, uint64_t now_us) const;
   bool is_bulk(const Ticket& ticket) const;
@@ -87,6 +91,7 @@ class Group {
   size_t sent_ = 0;  // calls that have not ended, with or without a place
   uint64_t last_sequence_ = 0;
   uint64_t answered_sequence_ = 0;
+  uint64_t answered_sent_us_ = 0;  // when that call was sent
   uint64_t answered_us_ = 0;
 };
 

@@ -25,6 +25,7 @@ class Ticket {
   // It has been entered, and may not be sent yet.
   bool waiting() const { return state_ == State::kWaiting || state_ == State::kTooLate; }
   Kind kind() const { return kind_; }
+  uint64_t entered_us() const { return entered_us_; }
   // Of a call that may be sent: it is large or one of many, so small calls should not share its
   // connection.
   bool bulk() const { return bulk_; }

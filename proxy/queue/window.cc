@@ -29,8 +29,9 @@ constexpr uint64_t kQuickUs = 3000;
 // A share of the base is allowed too. A member divides itself in proportion to what each client has
 // in flight, so a fixed allowance would leave nearly everything to a client that bypasses the proxy.
 uint64_t Window::allowed_us() const {
-  return std::max(base_us_ * 5 / 4 + kTargetUs + link_allowance_us(),
-                  std::min(base_us_ * 5 / 2, kHarmfulUs));
+  const uint64_t base_us = std::min(base_us_, max_base_us_);
+  return std::max(base_us * 5 / 4 + kTargetUs + link_allowance_us(),
+                  std::min(base_us * 5 / 2, kHarmfulUs));
 }
 
 // On a long link, calls travel in bursts. A member that may not queue a burst is idle between them.
@@ -108,7 +109,7 @@ void Window::end_round() {
   const uint64_t former_us = std::exchange(delay_us_, timing_.total_delay_us / timing_.answered);
   const std::optional<Cut> cut = std::exchange(cut_, std::nullopt);
   if (cut && !timing_.abandoned && delay_us_ >= cut->delay_us * 3 / 4 &&
-      delay_us_ <= cut->delay_us * 3 / 2) {
+      delay_us_ <= std::min(cut->delay_us * 3 / 2, max_base_us_)) {
     // Holding calls back has made no difference, so the delay is not theirs.
     base_us_ = delay_us_;
     size_ = cut->size;

@@ -70,6 +70,8 @@ class Window {
   void on_idle();
   // The first call after that gets a window of at least this size.
   void begin_burst(uint64_t size) { size_ = std::max(size_, size); }
+  // A longer delay is never taken for base.
+  void set_max_base(uint64_t base_us) { max_base_us_ = base_us; }
 
  private:
   struct Timing {
@@ -111,6 +113,7 @@ class Window {
 
   uint64_t size_ = kMinSize;
   uint64_t base_us_ = 0;
+  uint64_t max_base_us_ = UINT64_MAX;
   uint64_t drained_base_us_ = 0;  // as the last drain found it
   uint64_t delay_us_ = 0;
   bool full_ = false;  // since the last change of size

@@ -28,6 +28,8 @@ Status with_members_code(const Status& status) {
   return status;
 }
 
+Status deadline_exceeded() { return {StatusCode::kDeadlineExceeded, "context deadline exceeded"}; }
+
 // The memory of all calls of the process that wait for their turn.
 std::atomic<size_t> queued_bytes{0};
 
@@ -69,10 +71,7 @@ Call::Held::Held(Call& call)
 }
 
 Call::Queued::Queued(Call& call, size_t bytes)
-    : deadline(call.upstream_.executor(),
-               [&call] {
-                 call.refuse(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
-               }),
+    : deadline(call.upstream_.executor(), [&call] { call.refuse(deadline_exceeded()); }),
       memory(bytes) {
   queued_bytes += bytes;
   const uint64_t now_ms = call.upstream_.executor().now_ms();
@@ -172,9 +171,7 @@ Result<Endpoint*> Call::pick_first() {
 void Call::await_probe(Endpoint& endpoint) {
   const uint64_t now_ms = upstream_.executor().now_ms();
   const uint64_t deadline_ms = options_.deadline_ms.value_or(UINT64_MAX);
-  if (deadline_ms <= now_ms) {
-    return refuse(Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
-  }
+  if (deadline_ms <= now_ms) return refuse(deadline_exceeded());
   endpoint.probe_soon();
   // The end of the probe wakes the call earlier.
   held_ = std::make_unique<Held>(*this);
@@ -198,8 +195,7 @@ bool Call::enter_queue() {
   const queue::Demand demand =
       queue::demand_of(*rpc_, sent_.empty() ? std::string_view() : sent_.front(),
                        upstream_.options_.namespace_bytes);
-  const std::string_view client = *rpc::find(options_.metadata, usage::kForwardedFor);
-  if (upstream_.queue_.enter(*this, demand, client, options_.deadline_ms)) {
+  if (upstream_.queue_.enter(*this, demand, client(), options_.deadline_ms)) {
     turn_ = Turn::kTaken;
     urgent_ = !bulk();
     return true;

@@ -23,7 +23,6 @@ bool CallQueue::enter(Entry& entry, const queue::Demand& demand, std::string_vie
   const uint64_t left_ms = std::max(deadline_ms.value_or(UINT64_MAX), now_ms) - now_ms;
   const uint64_t deadline_us = left_ms < kFarMs ? now + left_ms * 1000 : UINT64_MAX;
   if (queue_.enter(entry, demand, client, deadline_us, now)) return true;
-  entry.waiting_since_us_ = now;
   metrics_.queued_calls[static_cast<size_t>(demand.kind)].add();
   if (!poll_timer_.armed()) poll_timer_.arm(FairQueue::kPollMs);
   return false;
@@ -39,7 +38,7 @@ void CallQueue::end(Entry& entry, queue::Ending ending, size_t response_bytes) {
 
 void CallQueue::end_wait(const Entry& entry, uint64_t now_us) {
   metrics_.queued_calls[static_cast<size_t>(entry.kind())].sub();
-  metrics_.queue_wait.observe(std::chrono::microseconds(now_us - entry.waiting_since_us_));
+  metrics_.queue_wait.observe(std::chrono::microseconds(now_us - entry.entered_us()));
 }
 
 void CallQueue::on_turn_end() {
@@ -82,7 +81,7 @@ void CallQueue::on_members(const Members& members) {
 
 void CallQueue::describe(debug::Part& part) const {
   for (const queue::Backlog& backlog : backlogs()) {
-    part.item();
+    if (!part.item()) continue;
     part.add("client", backlog.client)
         .add("kind", queue::name_of(backlog.kind))
         .add("calls", backlog.calls)

@@ -29,10 +29,6 @@ class CallQueue final : private env::TurnEndHook {
 
    protected:
     virtual ~Entry() = default;
-
-   private:
-    friend class CallQueue;
-    uint64_t waiting_since_us_ = 0;
   };
 
   struct Members {

@@ -221,7 +221,6 @@ class Endpoint final : private rpc::Subchannel::Listener {
   void close_idle_bypass();
 
   // endpoint_calls.cc
-  bool has_surely_arrived(const Call& call) const;
   void move_calls(const Status& why, const std::function<bool(const Call&)>& selected);
   // Makes the keep-alive streams start again, on the connection that is now the right one.
   void move_keep_alives();

@@ -28,15 +28,6 @@ bool Endpoint::must_await_probe(const Call& call) const {
   return abandoned_on_bypass_.has(call.client()) && !may_bypass(call);
 }
 
-// If only the response is stuck behind downloads, the client's next write would get stuck there too.
-bool Endpoint::has_surely_arrived(const Call& call) const {
-  const uint64_t now_ms = executor_.now_ms();
-  const uint64_t age_ms = (executor_.now_us() - call.started_us_) / 1000;
-  const uint64_t quiet_ms = now_ms - std::min(now_ms, connection_.bulk_received_ms());
-  return !call.on_bypass_ && connection_.has_bypass() && quiet_ms + kBypassAfterMs < age_ms &&
-         !connection_.uploading();
-}
-
 void Endpoint::on_call_started(Call& call) {
   call.on_bypass_ = may_bypass(call);
   call.slot_ = in_flight_.size();
@@ -59,7 +50,7 @@ bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
   AbandonedWrites& abandoned = call.on_bypass_ ? abandoned_on_bypass_ : abandoned_on_first_;
   if (call.changes_ && (result == nullptr || result->executed == rpc::Executed::kMaybe)) {
     abandoned_ms_ = executor_.now_ms();
-    if (!has_surely_arrived(call)) abandoned.add(call.client(), executor_.now_us());
+    abandoned.add(call.client(), executor_.now_us());
   } else if (result != nullptr && result->executed == rpc::Executed::kYes) {
     abandoned.on_answer(call.started_us_);
   }

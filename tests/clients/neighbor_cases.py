@@ -91,6 +91,8 @@ FIXED = {
     "login-flood": Case("logins", endpoints="leader"),
     "large-lists": Case("lists", endpoints="leader"),
     "abandoned-sorts": Case("sorted-lists", 2000, seconds=10),
+    "abandoned-watches": Case("unread-watches", 1000, protocol="rest", link="limited"),
+    "fleet-write-overload": Case("writes", 2000, place="twenty", rate=10 * WRITE_CAPACITY),
 }
 
 

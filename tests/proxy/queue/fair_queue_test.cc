@@ -195,11 +195,39 @@ TEST_F(FairQueueTest, TheFirstBurstDependsOnTheCallsAndTheDistance) {
     return sent;
   };
   EXPECT_EQ(burst({Kind::kWrite, 1, 1}), 2048U + 2);
-  EXPECT_EQ(burst({Kind::kWrite, 2, 16}), 32U + 2);
+  EXPECT_EQ(burst({Kind::kWrite, 2, 16}), 16U + 2);
   EXPECT_EQ(burst({Kind::kLogin, 3, kUnknownWeight}), 1U);
   EXPECT_EQ(burst({Kind::kList, 4, kUnknownWeight}), 4U + 2);
   queue_.set_round_trip(1000);
   EXPECT_EQ(burst({Kind::kList, 5, kUnknownWeight}), 2U);
+  EXPECT_EQ(burst({Kind::kWrite, 6, 16}), 8U + 2);
+}
+
+TEST_F(FairQueueTest, ASlowLoginKeepsItsPlace) {
+  constexpr Demand kLogin = {Kind::kLogin, 0, kUnknownWeight};
+  call("a", kLogin);
+  now_us_ = 100'000;
+  end(0, Ending::kAnswered);
+  call("a", kLogin);
+  EXPECT_TRUE(call("b", kLogin).waiting());
+  now_us_ = 5'000'000;
+  EXPECT_EQ(released(), "");
+  end(1, Ending::kAnswered);
+  EXPECT_EQ(released(), "b");
+}
+
+TEST_F(FairQueueTest, WritesWaitBehindOverdueOnesUnlessALaterOneIsAnswered) {
+  constexpr Demand kPut = {Kind::kWrite, 1, 1};
+  for (int i = 0; i < 20; ++i) call("heavy", kPut);
+  now_us_ = 100'000;
+  EXPECT_FALSE(call("heavy", kPut).waiting());
+  now_us_ = 120'000;
+  for (int spare = 0; spare < 2; ++spare) call("light", kPut);
+  EXPECT_TRUE(call("heavy", kPut).waiting());
+  end(0, Ending::kAnswered);
+  EXPECT_EQ(released(), "");
+  end(20, Ending::kAnswered);
+  EXPECT_EQ(released(), "h");
 }
 
 TEST_F(FairQueueTest, SlowListsPauseWhileTheMembersAreStarved) {

@@ -91,6 +91,33 @@ TEST(QueueUnderLoad, ClientsWithDeadlinesAndRetriesGetTheMembersCapacity) {
   }
 }
 
+TEST(QueueUnderLoad, ManyHostsThatBeginTogetherLeaveTimeForOthers) {
+  constexpr uint64_t kCostUs = kSecond / 240;
+  const std::vector<Application> neighbors = {
+      {.demand = kLargePut, .cost_us = kCostUs, .concurrency = 2000},
+      {.demand = kLargePut,
+       .cost_us = kCostUs,
+       .interval_us = kCostUs / 10,
+       .timeout_us = 2 * kSecond,
+       .retries = 2},
+  };
+  for (const uint64_t round_trip_us : {uint64_t{200}, 100 * kMs}) {
+    for (Application load : neighbors) {
+      SCOPED_TRACE(::testing::Message()
+                   << round_trip_us << " us, " << load.concurrency << " calls");
+      Simulation simulation;
+      simulation.round_trip_us = round_trip_us;
+      load.connections = load.proxies = 20;
+      simulation.add(load);
+      Application patient = bystander();
+      patient.timeout_us = kNever;
+      const Application& other = simulation.add(patient);
+      simulation.run(12 * kSecond);
+      EXPECT_LE(other.latency_us(1), 3 * kSecond);
+    }
+  }
+}
+
 TEST(QueueUnderLoad, AClientThatGivesUpAtOnceBuildsNoBacklog) {
   for (const size_t concurrency : {1, 100}) {
     Simulation simulation;
