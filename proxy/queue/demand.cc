@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
+#include "etcd/range_query.h"
 
 namespace gatehouse::queue {
 namespace {
@@ -18,7 +19,9 @@ struct Operations {
   std::string_view key;  // of the first list, or else of the first operation
   bool lists = false;
   bool writes = false;
+  bool sorts = false;
 
+  void add_range(std::string_view message);
   void add_read(std::string_view message, uint32_t key_field, uint32_t end_field);
   void add_write(std::string_view message);
   void add_transaction(std::string_view message, int depth);
@@ -35,6 +38,17 @@ void Operations::add_read(std::string_view message, uint32_t key_field, uint32_t
   if (lists) return;
   lists = !bytes_field(message, end_field).empty();
   if (lists || key.empty()) key = bytes_field(message, key_field);
+}
+
+// Locks and elections sort their few keys by creation.
+void Operations::add_range(std::string_view message) {
+  add_read(message, fields::RangeRequest::kKey, fields::RangeRequest::kRangeEnd);
+  if (!lists) return;
+  for (codec::ProtoFields field(message); field.next();) {
+    if (field.number() != fields::RangeRequest::kSortTarget) continue;
+    const auto target = static_cast<etcd::SortTarget>(field.int64());
+    sorts = sorts || (target != etcd::SortTarget::kKey && target != etcd::SortTarget::kCreate);
+  }
 }
 
 void Operations::add_write(std::string_view message) {
@@ -61,7 +75,7 @@ void Operations::add_transaction(std::string_view message, int depth) {
       if (operation.number() == fields::RequestOp::kRequestTxn) {
         add_transaction(operation.bytes(), depth + 1);
       } else if (operation.number() == fields::RequestOp::kRequestRange) {
-        add_read(operation.bytes(), fields::RangeRequest::kKey, fields::RangeRequest::kRangeEnd);
+        add_range(operation.bytes());
       } else {
         add_write(operation.bytes());
       }
@@ -103,7 +117,7 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
     case etcd::Work::kOtherWrite:
       return {Kind::kWrite, hash(rpc.path), weight};
     case etcd::Work::kKeyRead:
-      found.add_read(request, fields::RangeRequest::kKey, fields::RangeRequest::kRangeEnd);
+      found.add_range(request);
       break;
     case etcd::Work::kKeyWrite:
       found.add_write(request);
@@ -118,10 +132,11 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
   const size_t cost = (weight > kMaxSmallWeight ? 1U : 0U) + (weight > kMaxMediumWeight ? 1U : 0U) +
                       (found.writes ? 4U : 0U);
   const Kind kind = found.lists ? Kind::kList : (found.writes ? Kind::kWrite : Kind::kRead);
-  return {.kind = kind,
-          .space = hash(directory_of(key, 2)) + cost,
-          .weight = found.lists ? std::max(weight, kUnknownWeight) : weight,
-          .region = hash(directory_of(key, 1)) + cost};
+  return {
+      .kind = kind,
+      .space = hash(directory_of(key, 2)) + cost,
+      .weight = found.lists ? std::max(weight, found.sorts ? kSortWeight : kUnknownWeight) : weight,
+      .region = hash(directory_of(key, 1)) + cost};
 }
 
 }  // namespace gatehouse::queue

@@ -20,6 +20,8 @@ inline constexpr size_t kUnitBytes = 512;
 inline constexpr uint32_t kMaxSmallWeight = 4;
 // A list or a login can cost a member any amount of time or memory.
 inline constexpr uint32_t kUnknownWeight = 512;
+// To sort a list, a member loads its whole range, whatever the limit.
+inline constexpr uint32_t kSortWeight = 4 * kUnknownWeight;
 
 constexpr uint32_t weight_of(size_t bytes) { return static_cast<uint32_t>(1 + bytes / kUnitBytes); }
 

@@ -64,6 +64,10 @@ TEST(Demand, ARangeAnywhereInATransactionMakesItAList) {
   EXPECT_NE(demand("KV/Txn", txn).space, list.space) << "it writes too";
   txn.clear_success();
   EXPECT_EQ(demand("KV/Txn", txn).space, list.space);
+  range.set_sort_target(etcdserverpb::RangeRequest::CREATE);
+  EXPECT_EQ(demand("KV/Range", range).weight, kUnknownWeight);
+  range.set_sort_target(etcdserverpb::RangeRequest::VALUE);
+  EXPECT_EQ(demand("KV/Range", range).weight, kSortWeight);
 }
 
 TEST(Demand, RenewalsAndAdministrationAreExempt) {
