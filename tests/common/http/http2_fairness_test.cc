@@ -45,7 +45,9 @@ class Http2Fairness : public ::testing::Test {
   std::list<TestCall> calls_;
   std::unique_ptr<Http2Server> server_ =
       make_http2_server(host_, requests_, {.address = "memory"}, {.min_ping_interval_ms = 0});
-  std::unique_ptr<Http2Client> client_ = make_http2_client(host_, {.stream_window_bytes = 1 << 24});
+  // Its windows are so wide that only the server's own rules hold a response back.
+  std::unique_ptr<Http2Client> client_ = make_http2_client(
+      host_, {.stream_window_bytes = 1 << 24, .connection_window_bytes = INT32_MAX});
 };
 
 TEST_F(Http2Fairness, LargeBodiesTakeTurnsAndASmallOnePassesThem) {

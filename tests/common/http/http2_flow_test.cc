@@ -145,8 +145,9 @@ TEST(ConnectionWindow, GrowsOnlyAsFarAsTheLinkNeeds) {
 }
 
 TEST(Http2Flow, PausedResponsesDoNotUseUpTheClientsConnectionWindow) {
+  std::array<TestCall, 10> calls;  // they outlive the session, which aborts them
   Pair pair;
-  std::array<TestCall, 10> calls;
+  pair.requests.on_end = [](Served&) {};
   for (TestCall& call : calls) {
     call.consume = false;
     ASSERT_TRUE(call.start(*pair.client, request_head("POST", "/"), "x"));
