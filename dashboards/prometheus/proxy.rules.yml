@@ -126,6 +126,15 @@ groups:
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#mirrors'
           action: >-
             History is compacted before the watch resumes. Increase --auto-compaction-retention or check the network.
+      - alert: GatehouseProxyWatchLostEvent
+        expr: increase(gatehouse_proxy_cache_lost_events_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A member's watch has lost an event.
+          description: "{{ $labels.instance }} found a mirror to be wrong, and reloaded it. Other watchers may have lost events too."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#mirrors'
+          action: >-
+            Upgrade etcd, and restart the applications that keep their own copy of keys.
       - alert: GatehouseServiceUnhealthy
         expr: gatehouse_proxy_service_healthy + gatehouse_proxy_service_drained == 0
         for: 5m

@@ -10,6 +10,7 @@
 #include "common/env/lifetime.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
+#include "etcd/range_proof.h"
 #include "etcd/range_query.h"
 #include "member/api/long_read.h"
 #include "member/api/response_cost.h"
@@ -107,6 +108,24 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
     }
   }
 
+  // The index has the checksums, so no value is read.
+  Found digest(const mvcc::View& view) {
+    const etcd::RangeQuery query{.key = query_.key,
+                                 .range_end = query_.range_end,
+                                 .limit = etcd::kMaxDigestKeys,
+                                 .revision = query_.revision,
+                                 .keys_only = true};
+    mvcc::RangeOutcome outcome;
+    Found found{.status = mvcc::range(view, query, outcome), .count = outcome.count};
+    etcd::RangeDigest digest;
+    for (const mvcc::Item& item : outcome.items) digest.add(item.checksum);
+    context().header.append(found.response, view.revision());
+    codec::append_int64_field(found.response, etcd::fields::RangeResponse::kCount, outcome.count);
+    digest.append_to(found.response);
+    found.bytes = found.response.size();
+    return found;
+  }
+
   void look() {
     Status allowed = identify();
     if (allowed.ok()) {
@@ -119,6 +138,10 @@ class Range final : public Unary, private PointReads::Read, private env::PacedWo
       return context().points.add(*this, query_.key);
     }
     const std::shared_ptr<const mvcc::View>& view = context().views.get();
+    if (query_.count_only && rpc::find(call().metadata(), etcd::kAskDigestKey)) {
+      const uint64_t now_us = context().lane.executor().now_us();
+      return tell(digest(*view), now_us);
+    }
     reach_ = mvcc::reach(*view, query_);
     if (wait_for_memory(sort_cost(query_, reach_), [this] { look(); })) return;
     context().store.count_ranges(1);

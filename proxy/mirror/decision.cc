@@ -42,8 +42,16 @@ Decision decide_watch(const Facts& f) {
 }
 
 Decision decide_linearizable(const Facts& f) {
-  if (!f.can_reach || f.lossy) return forward(Forwarded::kOld);
-  if (f.automatic && !f.worth_probe && !f.concurrent) return forward(Forwarded::kLinearizable);
+  if (f.relayed) return forward(Forwarded::kOld);
+  if (f.check == Check::kNone)
+    return forward(f.older ? Forwarded::kRevision : Forwarded::kLinearizable);
+  if (f.check != Check::kProbe) {
+    // Only the watch can say which key has been deleted.
+    const bool sound =
+        f.condition.contents == Contents::kProven && f.condition.supply == Supply::kWatch;
+    return sound && f.member_answers && f.may_wait ? Decision{Action::kProve}
+                                                   : forward(Forwarded::kStale);
+  }
   if (f.permission == Permission::kUnchecked) return {Action::kAuthorize};
   if (!f.probed) return f.may_wait ? Decision{Action::kProbe} : forward(Forwarded::kStale);
   // Its age does not matter, because a member has named the revision since the request arrived.
@@ -52,6 +60,10 @@ Decision decide_linearizable(const Facts& f) {
 }
 
 Decision decide_serializable(const Facts& f) {
+  // An automatic mirror has to be as good as a member.
+  if (f.automatic && f.member_answers && (!f.can_reach || f.overdue)) {
+    return prefer_member(f, f.can_reach ? Forwarded::kStale : Forwarded::kOld);
+  }
   // Only a member can say that there is no leader.
   if (f.requires_leader && (!f.member_answers || f.unconfirmed)) return forward(Forwarded::kStale);
   if (f.permission == Permission::kUnchecked) return {Action::kAuthorize};

@@ -11,6 +11,7 @@
 
 #include "proxy/mirror/condition.h"
 #include "proxy/mirror/forwarded.h"
+#include "proxy/mirror/read_check.h"
 
 namespace gatehouse::mirror {
 
@@ -23,7 +24,8 @@ struct Facts {
   bool automatic = false;
   bool borrowed = false;
   bool can_reach = true;     // see Mirror::can_reach()
-  bool lossy = false;        // its watch may have lost events
+  bool relayed = false;      // see Mirror::relayed()
+  bool overdue = false;      // see Mirror::overdue()
   bool rested = false;       // its last check was omitted
   bool unconfirmed = false;  // no member has confirmed its revision for some seconds
   bool expired = false;      // nor within --max-stale
@@ -38,8 +40,7 @@ struct Facts {
   bool fits = true;  // of a watcher: the mirror has its start, and takes its range and filters
   bool requires_leader = false;
   bool older = false;        // it asks for a past revision
-  bool worth_probe = false;  // a probe costs the members much less than its response
-  bool concurrent = false;   // enough other reads would share its probe
+  Check check = Check::kNone;  // of a linearizable read
   bool probed = false;       // a member has named the revision that it needs
   bool behind = false;       // the mirror lacks the revision that it needs
   bool lacks_write = false;  // or even a change to the range that a client has just seen
@@ -50,6 +51,7 @@ enum class Action : uint8_t {
   kServe,
   kAuthorize,  // ask a member for the client's permission
   kProbe,      // hold it until a member has named its revision, and the mirror has that
+  kProve,      // answer it from a proof (services/read_proofs.h), or else forward it
   kHold,       // until the mirror is proven and has the revision
   kForward,
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/prefix.h"
+#include "proxy/mirror/read_check.h"
 
 namespace gatehouse::mirror {
 
@@ -16,6 +17,12 @@ bool is_extent(const KeyRange& range) {
   return range.key == (prefix.empty() ? etcd::kFromKey : prefix) && range.end == prefix_end(prefix);
 }
 
+bool is_linearizable(Demand::Use use) {
+  using Use = Demand::Use;
+  return use == Use::kLinearizableRead || use == Use::kLinearizableList ||
+         use == Use::kConcurrentRead;
+}
+
 Extent extent_of(const KeyRange& range) {
   return {std::string(range.point() ? range.key : directory_of(range)), range.point()};
 }
@@ -25,18 +32,20 @@ Extent extent_of(const KeyRange& range) {
 void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metadata& metadata,
                   uint64_t now_ms) {
   if (range.empty() || range.key.size() > Census::kMaxKeyBytes) return;
-  if (use == Use::kLinearizableRead && bytes <= kSmallBytes) return;
-  const bool linearizable = use == Use::kLinearizableRead || use == Use::kConcurrentRead;
-  if (linearizable && !counts_linearizable_.load(std::memory_order_relaxed)) return;
+  const bool linearizable = is_linearizable(use);
+  if (linearizable && use != Use::kConcurrentRead && bytes <= kWorthwhileBytes) return;
+  if (!linearizable && only_linearizable_.load(std::memory_order_relaxed)) return;
   const bool watched = use == Use::kWatch;
   if (watched) {
     loans.lend(metadata, range, now_ms);
   } else if (std::optional<Census::Evidence> found =
                  reads_.count(range, kCallBytes + bytes, now_ms)) {
     loans.lend(metadata, range, now_ms);
-    propose(*std::move(found), watched, now_ms);
+    propose(*std::move(found), use, now_ms);
   }
-  if (linearizable || !is_extent(range)) return;
+  const bool read_whole =
+      use == Use::kRead || (use == Use::kLinearizableList && bytes <= kSmallBytes);
+  if ((linearizable && !read_whole) || !is_extent(range)) return;
   if (!(watched ? watched_ : read_).repeats(range, now_ms, window_ms_)) return;
 
   Extent extent = extent_of(range);
@@ -44,21 +53,23 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
   loans.lend(metadata, range, now_ms);
   propose({.extent = std::move(extent),
            .watched = watched,
-           .max_bytes = use == Use::kRead ? SIZE_MAX : kSmallBytes,
-           .since_ms = now_ms});
+           .max_bytes = read_whole ? SIZE_MAX : kSmallBytes,
+           .since_ms = now_ms,
+           .linearizable = linearizable});
 }
 
 void Demand::note_events(const KeyRange& range, int64_t revision, size_t bytes, uint64_t now_ms) {
   if (!is_extent(range)) return;
   if (std::optional<Census::Evidence> found = events_.count(range, bytes, now_ms, revision)) {
     found->extent = extent_of(range);  // watchers gain nothing from a wider one
-    propose(*std::move(found), /*watched=*/true, now_ms);
+    propose(*std::move(found), Use::kWatch, now_ms);
   }
 }
 
 // Half, so that reading each key once is no evidence.
-void Demand::propose(Census::Evidence evidence, bool watched, uint64_t now_ms) {
-  propose({std::move(evidence.extent), watched, evidence.bytes / 2, evidence.count, now_ms});
+void Demand::propose(Census::Evidence evidence, Use use, uint64_t now_ms) {
+  propose({std::move(evidence.extent), use == Use::kWatch, evidence.bytes / 2, evidence.count,
+           now_ms, is_linearizable(use)});
 }
 
 void Demand::propose(Candidate candidate) {

@@ -2,7 +2,7 @@
 // it, and the keeper (keeper.h) takes candidates from it and reports what it cannot mirror.
 //
 // A key or prefix becomes a candidate when it is read serializably, or watched, for the second time.
-// Its list is limited to kSmallBytes unless the clients have read it whole. The census adds ranges
+// So does a prefix of moderate size that linearizable reads have listed twice. Its list is limited to kSmallBytes unless the clients have read it whole. The census adds ranges
 // with steady traffic, whose lists may take half of the bytes that it has counted. Only requests
 // that a member has accepted count, so a client without permission cannot have anything mirrored.
 //
@@ -37,6 +37,7 @@ class Demand {
   enum class Use : uint8_t {
     kNone,              // it is no reason for a mirror
     kLinearizableRead,  // needs a member anyway, so it counts only if it is large and frequent
+    kLinearizableList,  // the same for several keys, without a limit or a filter
     kConcurrentRead,    // linearizable too, but it could share a probe: counts if it is frequent
     kPartialRead,       // with a limit, or without the values
     kRead,
@@ -48,6 +49,7 @@ class Demand {
     size_t max_bytes = SIZE_MAX;  // of its list
     double busy_count = 0;        // from the census; 0 for a repetition
     uint64_t since_ms = 0;
+    bool linearizable = false;  // the use that has caused it, which needs no progress notifications
   };
   struct Obstacles {
     std::map<std::string, Forwarded, std::less<>> by_prefix;  // of a key or directory
@@ -75,13 +77,13 @@ class Demand {
   void spend(const Candidate& candidate, const KeyRange& range);
   void next_period();
   void set_obstacles(Obstacles obstacles);
-  // Linearizable reads do not count while no mirror could serve them.
-  void count_linearizable(bool count) { counts_linearizable_.store(count); }
+  // While members report no progress, a mirror could serve nothing else.
+  void count_only_linearizable(bool only) { only_linearizable_.store(only); }
 
  private:
   bool is_first_report(const Extent& extent, bool watched);
   void propose(Candidate candidate);
-  void propose(Census::Evidence evidence, bool watched, uint64_t now_ms);
+  void propose(Census::Evidence evidence, Use use, uint64_t now_ms);
 
   const uint64_t window_ms_;
   RecentRanges read_;
@@ -89,7 +91,7 @@ class Demand {
   Census reads_;
   Census events_;
   uint64_t periods_ = 0;  // the keeper's
-  std::atomic<bool> counts_linearizable_{true};
+  std::atomic<bool> only_linearizable_{false};
   mutable Mutex mutex_;
   std::set<Extent> reported_ GUARDED_BY(mutex_);
   std::vector<Candidate> candidates_ GUARDED_BY(mutex_);

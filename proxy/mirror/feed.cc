@@ -75,12 +75,9 @@ void Feed::set(Supply supply) {
 
 void Feed::list() {
   shrink_poll_.reset();
-  std::optional<Caller> caller = mirrors_.lister(mirror_, executor_.now_ms());
-  if (!caller && mirror_.store.revision() == 0) {
-    // The reader of some keys may be allowed their directory. If not, its loan is still good.
-    caller = mirrors_.demand.loans.within(mirror_.range(), executor_.now_ms());
-    if (caller) caller->refused = nullptr;
-  }
+  std::optional<Caller> caller = mirror_.store.revision() == 0
+                                     ? mirrors_.likely_lister(mirror_, executor_.now_ms())
+                                     : mirrors_.lister(mirror_, executor_.now_ms());
   if (!caller || (mirror_.borrowed() && mirror_.watchers() > 0)) return stop();
   listing_doubts_ = mirror_.doubts();
   listed_sources_ = {};
@@ -104,7 +101,8 @@ void Feed::ask_version() {
         if (etcd::errors::kPermissionDenied.matches(result.status) && mirror_.version() == 0) {
           mirror_.set_version(etcd::version_number("3.6.0"));
         }
-        if (mirror_.automatic() && (guarded_ || cleared_revision_ != 0)) open_or_deny();
+        ask_progress();
+        open_if_checked();
       });
 }
 
@@ -313,6 +311,7 @@ void Feed::stop() {
 // ---- the history
 
 void Feed::on_wake() {
+  if (verifier_ && mirror_.verified() && mirror_.contradicted()) on_lost_event();
   release_held();
   if (verifier_) verifier_->verify();
   ask_progress();
@@ -367,16 +366,41 @@ void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
              {"delay", std::chrono::milliseconds(delay_ms)});
     metrics_.histories_lost.add();
     ++histories_lost_;
-    end_check();
-    mirror_.suspect();  // the new history may have authentication
-    mirror_.doubt();
-    set(Condition());
+    discard_contents();
   } else {
     LOG_INFO(upstream_.logger(), "the mirror's watch cannot be resumed; reloading",
              {"prefix", mirror_.prefix()}, {"delay", std::chrono::milliseconds(delay_ms)});
     set(Supply::kList);
   }
   pause_timer_.arm(delay_ms);
+}
+
+void Feed::on_lost_event() {
+  const uint64_t delay_ms = reload_delay_ms(upstream_.entropy(), mirror_.store);
+  LOG_ERROR(upstream_.logger(),
+            "a member's watch has lost an event; reloading the mirror and canceling its watchers",
+            {"prefix", mirror_.log_name()}, {"mirror-revision", mirror_.store.revision()},
+            {"delay", std::chrono::milliseconds(delay_ms)});
+  metrics_.lost_events.add();
+  mirrors_.distrust_watches();
+  end_watch();
+  verifier_.reset();
+  if (mirror_.automatic()) {
+    discard_contents();
+  } else {
+    // Members answer its reads, but one stale record is better for DNS than no answer.
+    mirror_.doubt();
+    mirror_.note_quorum(executor_.now_ms());
+    set(Supply::kList);
+  }
+  pause_timer_.arm(delay_ms);
+}
+
+void Feed::discard_contents() {
+  end_check();
+  mirror_.suspect();  // the next list may be made with authentication
+  mirror_.doubt();
+  set(Condition());
 }
 
 // When no list is coming. Otherwise they would wait for ever, or resume in another history.
@@ -411,7 +435,7 @@ void Feed::watch_as(const Caller& caller) {
                                .max_connection = verifier_->connection(),
                                .history_id = proven_history_};
   if (resumes_unproven()) request.max_connection = upstream_.last_connection();
-  watch_connection_ = proven_history_ == 0 ? request.max_connection : 0;
+  watch_connection_ = request.max_connection;
   if (mirror_.automatic()) {
     const bool watched_prefix = mirror_.origin() == Origin::kWatchers && !mirror_.extent().one_key;
     request.sharing =
@@ -458,6 +482,7 @@ void Feed::on_part(std::string_view bytes, size_t remaining) {
     }
     applier_.emplace(mirror_.store, bytes.size() + remaining, std::move(on_event));
   }
+  verifier_->prover().on_watch_active();
   if (!applier_->feed(bytes)) return reload(/*replaced=*/false);
   if (applier_->has_events()) count_received(bytes.size());
   if (remaining == 0) {
@@ -520,11 +545,17 @@ void Feed::take_response(const FeedResponse& response) {
   if (response.canceled) return on_canceled(response.reason);
   if (response.created) {
     watch_member_ = header.member_id;
+    verifier_->prover().on_watch_created(header.revision);
+    mirror_.set_relayed(watch_call_->relayed());
+    mirror_.set_progress_answered(watch_call_->answers_progress());
+    progress_pause_ms_ = kProgressMs;
     set(Supply::kWatch);
     judge_progress();
     ask_progress();
+    open_if_checked();
     if (response.events == 0) return;
   }
+  if (response.watch_id == -1 && !mirror_.progress_answered()) on_progress_answered();
   if (response.events == 0 && response.watch_id >= 0 && !clock_.running()) mirror_.tick();
   const int64_t before = mirror_.store.revision();
   publish(response);
@@ -566,28 +597,6 @@ void Feed::publish(const FeedResponse& response) {
     confirmed_revision_ = 0;
   }
   mirror_.notify();
-}
-
-// During an upgrade, ask_version() may have reached a newer member. Those that refuse their status
-// to the proxy all have reliable progress.
-bool Feed::judge_progress() {
-  if (!mirror_.condition().watched()) return false;
-  if (const std::optional<upstream::MemberStatus> status = upstream_.status_of(watch_member_)) {
-    mirror_.set_version(etcd::version_number(status->version));
-  }
-  return mirror_.progress_trusted();
-}
-
-void Feed::ask_progress() {
-  const bool wanted = mirror_.wanted() > mirror_.store.revision();
-  // Only a progress report shows that a backlog is over.
-  const bool useful =
-      mirror_.condition().supply == Supply::kBacklog || mirror_.expects_probe(executor_.now_ms());
-  const bool due = !progress_timer_.armed() || (wanted && !progress_wanted_);
-  if (!(wanted || useful) || !due || !judge_progress()) return;
-  progress_wanted_ = wanted;
-  watch_call_->request_progress();
-  progress_timer_.arm(kProgressMs);
 }
 
 void Feed::learn(const etcd::ResponseHeader& header) {

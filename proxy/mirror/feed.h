@@ -9,7 +9,8 @@
 // A configured mirror's watch only uses connections that are known to lead to its history, and
 // waits for a comparison (verifier.h). That of an automatic mirror resumes at once, like a client's
 // own, unless the member reports another history or resumes_unproven() forbids it. A mirror that
-// turns out to be wrong stops serving, and its watchers are canceled with the new list.
+// turns out to be wrong stops serving, and its watchers are canceled with the new list. The same
+// follows if a proof (prover.h) shows that the watch has lost an event.
 //
 // While it lists anew or pauses the mirror keeps what it had, and serves it. What a proxy before
 // this one has left on disk is served, too, as long as there is no whole list and no member
@@ -67,6 +68,9 @@ class Feed final : private rpc::ClientHandler,
   // As long as readers wait a progress request goes out at once, the next when the one before was
   // answered with news, or this long after it.
   static constexpr uint64_t kProgressMs = 20;
+  // Until a server has answered one, the pause between requests doubles up to this. An automatic
+  // mirror waits for that answer while the pause is shorter than kCheckMs.
+  static constexpr uint64_t kLongestProgressPauseMs = 300'000;
   // Without any answer for so long, what is from disk is served.
   static constexpr uint64_t kSilenceMs = 1000;
 
@@ -106,6 +110,8 @@ class Feed final : private rpc::ClientHandler,
   void on_verified() override;
   uint64_t proven_history() const override { return proven_history_; }
   void on_unverifiable(bool replaced, uint64_t delay_ms) override;
+  void on_lost_event() override;
+  void discard_contents();
   bool resumes_unproven() const;
   void reload(bool replaced);
   void cancel_unverified_watchers();
@@ -153,6 +159,7 @@ class Feed final : private rpc::ClientHandler,
   // Whether the member that feeds the watch reports progress reliably. Updates the version.
   bool judge_progress();
   void ask_progress();
+  void on_progress_answered();
   // `bytes` is what there is, or is to be.
   bool too_large(size_t bytes);
   void on_silence();
@@ -162,6 +169,9 @@ class Feed final : private rpc::ClientHandler,
   void drop_copy(std::string_view why);
   // Serving, guarded or denied, as the last answers say.
   void open_or_deny();
+  // An automatic mirror opens only once it is known which reads it can serve.
+  bool is_ready_to_open() const;
+  void open_if_checked();
   void log_denial(const Status& why);
 
   Mirror& mirror_;
@@ -193,12 +203,13 @@ class Feed final : private rpc::ClientHandler,
   // The watch.
   std::unique_ptr<FeedWatch> watch_call_;
   Caller watch_caller_;
-  uint64_t watch_connection_ = 0;        // its max_connection, unless the history ID is checked
+  uint64_t watch_connection_ = 0;        // its max_connection
   uint64_t watch_member_ = 0;            // who has created it
   std::optional<EventApplier> applier_;  // of an incomplete response
   std::optional<Part> held_;             // the start of a response that waits for the next check
   env::Timer progress_timer_;
   bool progress_wanted_ = false;  // a reader was waiting for the last request
+  uint64_t progress_pause_ms_ = kProgressMs;  // while no request has been answered
   ProgressClock clock_{mirror_, context_.streams};
 
   // The check.

@@ -73,7 +73,7 @@ bool Feed::can_skip_check() {
 // Keeps the revision current, so that idle watchers do not resume at one that has been compacted.
 void Feed::check_without_credentials() {
   check_timer_.arm(kCheckMs - executor_.now_ms() % kCheckMs);  // in step with the other feeds
-  if (!judge_progress()) return;
+  if (!judge_progress() || !mirror_.progress_answered()) return;
   const std::optional<upstream::MemberStatus> status = upstream_.status_of(mirror_.member_id());
   if (!status || status->revision > mirror_.store.revision()) watch_call_->request_progress();
 }
@@ -167,13 +167,24 @@ void Feed::on_checked(bool authenticated, const rpc::CallResult& result,
     confirmed_revision_ = revision;
     confirmed_ms_ = asked_ms_;
     // Nobody waits for it, so one request will do. want() would repeat it until it is answered.
-    judge_progress() ? watch_call_->request_progress() : mirror_.want(revision);
+    const bool answers = judge_progress() && mirror_.progress_answered();
+    answers ? watch_call_->request_progress() : mirror_.want(revision);
   }
+  if (verifier_) verifier_->prover().on_checked(revision, verifier_->connection());
+}
+
+bool Feed::is_ready_to_open() const {
+  if (!mirror_.automatic() || mirror_.condition().audience != Audience::kUnknown) return true;
+  if (mirror_.version() == 0) return false;
+  return mirror_.can_reach() || !mirror_.progress_trusted() || progress_pause_ms_ >= kCheckMs;
+}
+
+void Feed::open_if_checked() {
+  if (mirror_.automatic() && (guarded_ || cleared_revision_ != 0)) open_or_deny();
 }
 
 void Feed::open_or_deny() {
-  // An automatic mirror has to be as good as a member, so it must be able to reach any revision.
-  if (!listed() || (mirror_.automatic() && !mirror_.can_reach())) return;
+  if (!listed() || !is_ready_to_open()) return;
   if (!mirror_.borrowed() && !mirror_.suspected()) return set(Audience::kAnyone);
   set(guarded_ ? Audience::kGuarded : Audience::kDenied);
 }

@@ -7,7 +7,7 @@ namespace gatehouse::mirror {
 bool EventApplier::apply(const etcd::EventView& event) {
   EntryRef entry = EntryRef::parse(event.pair);
   if (!entry) return false;
-  // A shared watch repeats the store's last revision. No member reorders events.
+  // A watch repeats the store's last revision. No member reorders events.
   if (event.revision <= store_.revision() || event.revision < last_applied_) return true;
   ++applied_;
   last_applied_ = event.revision;

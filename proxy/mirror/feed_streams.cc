@@ -54,11 +54,11 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
                                .history_id = request.history_id,
                                .earlier_requests = unanswered_});
     creations_.push_back(id);
-    // Members report no progress on a stream while one of its watchers waits for a future revision.
-    const int64_t from = request.after + (sharing_ == FeedStreams::Sharing::kNone ? 1 : 0);
-    call_->send(client::encode_watch(request.range, {.start_revision = from,
+    // From the next revision, etcd would not report a compaction that has removed its deletions. Nor
+    // do members report progress while a watcher waits for a future revision.
+    call_->send(client::encode_watch(request.range, {.start_revision = request.after,
                                                      .progress_notify = true,
-                                                     .watch_id = id,
+                                                     .watch_id = kFirstId + id,
                                                      .no_events = request.no_events}));
     return id;
   }
@@ -66,7 +66,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   void remove(int64_t id) {
     watches_.erase(id);
     if (watches_.empty()) call_.reset();
-    if (call_) call_->send(etcd::encode_cancel(id));
+    if (call_) call_->send(etcd::encode_cancel(first_id_ + id));
     release(id);
   }
 
@@ -74,6 +74,8 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     if (readers_.erase(id) > 0 && readers_.empty() && call_) call_->want_message();
   }
 
+  bool relayed() const { return first_id_ != kFirstId; }
+  bool answers_progress() const { return answers_progress_; }
   void request_progress() {
     if (!progress_timer_.armed()) progress_timer_.arm(0);
   }
@@ -81,6 +83,8 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
  private:
   // Bounds the notifications that a new watch has to skip.
   static constexpr size_t kMaxUnanswered = 50;
+  // etcd's gRPC proxy gives itself away by numbering the watchers from 0 instead.
+  static constexpr int64_t kFirstId = 10'000;
 
   struct Watch {
     rpc::ClientHandler* handler;
@@ -109,6 +113,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
   void route_progress(int64_t revision) {
+    answers_progress_ = true;
     if (unanswered_ > 0) --unanswered_;
     set_ahead_of_progress(std::nullopt);
     for (auto& [id, watch] : watches_) {
@@ -123,11 +128,12 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
   // A refusal names no watcher, but a member answers creations in order. etcd's gRPC proxy does not.
-  // It also numbers the watchers itself, which agrees with our IDs only until it refuses one.
+  // Its numbers agree with ours only until it refuses one.
   void route_creation(const etcd::WatchResponseHead& head) {
     if (creations_.empty()) return;
-    const auto creation =
-        head.canceled ? creations_.begin() : std::ranges::find(creations_, head.watch_id);
+    if (!head.canceled && head.watch_id < kFirstId) first_id_ = 0;
+    const auto creation = head.canceled ? creations_.begin()
+                                        : std::ranges::find(creations_, head.watch_id - first_id_);
     const bool unordered_refusal = head.canceled && head.revision == 0 && creations_.size() > 1;
     if (creation == creations_.end() || unordered_refusal) {
       return on_finish({unavailable("the server does not use the requested watch IDs"), {}});
@@ -168,13 +174,14 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     if (head.watch_id == etcd::kGrantWatchId) return on_grant(head.cancel_reason);
     if (head.created) return route_creation(head);
     if (head.watch_id == etcd::kNoWatchId) return route_progress(head.revision);
-    recipients_.push_back(head.watch_id);
+    recipients_.push_back(head.watch_id - first_id_);
   }
 
   // rpc::ClientHandler
   void on_initial_metadata(const rpc::Metadata& metadata) override {
     if (const auto history = rpc::find(metadata, etcd::kHistoryKey)) {
       history_id_ = etcd::decode_history(*history).value_or(etcd::History()).id;
+      answers_progress_ = true;  // it is a Gatehouse member
     }
   }
   void on_message(std::string_view response) override { on_part(response, 0); }
@@ -205,13 +212,15 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   env::Timer progress_timer_;
   std::unique_ptr<rpc::ClientCall> call_;  // null once it has ended
   std::map<int64_t, Watch> watches_;
-  int64_t next_id_ = 0;            // 0 lets the member choose, and its first choice is 0
+  int64_t next_id_ = 0;
+  int64_t first_id_ = kFirstId;    // what the server adds to our IDs
   std::deque<int64_t> creations_;  // not answered yet
   bool closed_ = false;            // to new watches
   size_t unanswered_ = 0;  // progress requests, including those that the member has ignored
   std::optional<size_t> ahead_of_progress_;  // bytes received while an answer is awaited
   std::optional<uint64_t> history_id_;       // none from etcd; 0 until the member knows its own
   uint64_t access_version_ = 0;
+  bool answers_progress_ = false;
 
   bool in_message_ = false;
   std::vector<int64_t> recipients_;  // of the current message
@@ -226,6 +235,10 @@ FeedWatch::~FeedWatch() { stream_->remove(id_); }
 void FeedWatch::want_message() { stream_->release(id_); }
 
 void FeedWatch::request_progress() { stream_->request_progress(); }
+
+bool FeedWatch::relayed() const { return stream_->relayed(); }
+
+bool FeedWatch::answers_progress() const { return stream_->answers_progress(); }
 
 std::shared_ptr<FeedStream> FeedStreams::stream_for(const Caller& caller, const Request& request) {
   std::erase_if(shared_, [](const auto& stream) { return stream.expired(); });

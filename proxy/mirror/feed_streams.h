@@ -33,6 +33,10 @@ class FeedWatch {
   void want_message();
   // The requests of one turn are sent as one. A member ignores it while a watcher is behind.
   void request_progress();
+  // Once the watch has been created: whether the server is etcd's gRPC proxy.
+  bool relayed() const;
+  // Whether the stream's server is known to answer those requests.
+  bool answers_progress() const;
 
  private:
   const std::shared_ptr<FeedStream> stream_;
@@ -46,7 +50,7 @@ class FeedStreams {
 
   struct Request {
     etcd::KeyRange range;
-    int64_t after = 0;            // a shared watch also repeats the events of this revision
+    int64_t after = 0;            // the watch also repeats the events of this revision
     uint64_t max_connection = 0;  // see upstream::CallKind
     // Unless this is 0, the watch ends with FailedPrecondition if its member reports another one.
     uint64_t history_id = 0;

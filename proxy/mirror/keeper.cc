@@ -126,7 +126,8 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   const Mirror& mirror = *kept.mirror;
   if (!mirror.automatic()) return {};
   if (mirror.state() == State::kTooLarge) return kLarge;
-  if (mirror.version() != 0 && !mirror.can_reach()) return kOld;
+  const bool old = mirror.version() != 0 && !mirror.whole() && !mirror.progress_trusted();
+  if (mirror.relayed() || (old && !kept.for_linearizable)) return kOld;
   if (mirror.state() == State::kDenied && mirror.store.revision() == 0) return kDenied;
   if (mirror.retired() == Retired::kHistory) return "history";
   if (mirror.retired() == Retired::kCredentials) return "credentials";
@@ -180,7 +181,8 @@ void Keeper::make_room() {
 bool Keeper::settle(const Demand::Candidate& candidate) {
   if (executor_.now_ms() >= candidate.since_ms + Loans::kTermMs) return true;
   if (const Mirror* const existing = mirror_of(candidate)) return !is_loading(*existing);
-  if (executor_.now_ms() < old_until_ms_ || rests(candidate) || !has_place(candidate)) return true;
+  const bool useless = executor_.now_ms() < old_until_ms_ && !candidate.linearizable;
+  if (useless || rests(candidate) || !has_place(candidate)) return true;
   const Origin origin = origin_of(candidate);
   auto mirror = std::make_shared<Mirror>(candidate.extent, origin);
   if (!can_load(*mirror, candidate.max_bytes)) return false;
@@ -190,6 +192,7 @@ bool Keeper::settle(const Demand::Candidate& candidate) {
   mirrors_.add(mirror);
   Kept& kept = keep(std::move(mirror), candidate.max_bytes);
   kept.busy = candidate.busy_count > 0;
+  kept.for_linearizable = candidate.linearizable;
   kept.reads = candidate.busy_count / Demand::kPeriodsToFade;  // as expected
   metrics_.made.with({origin_name(origin)}).add();
   LOG_DEBUG(upstream_.logger(), "started mirroring a frequently read range",
@@ -255,17 +258,14 @@ void Keeper::report_obstacles() {
   if (automatic_mirrors() >= kMaxAutomatic - kReservedForBusy) obstacles.general = Forwarded::kRoom;
   if (executor_.now_ms() < old_until_ms_) obstacles.general = Forwarded::kOld;
   mirrors_.demand.set_obstacles(std::move(obstacles));
-  const bool lossy = std::ranges::any_of(kept_, [](const Kept& kept) {
-    return kept.mirror->version() != 0 && !kept.mirror->watch_trusted();
-  });
-  if (lossy) lossy_until_ms_ = executor_.now_ms() + kRestMs;
-  mirrors_.demand.count_linearizable(executor_.now_ms() >= lossy_until_ms_);
+  mirrors_.demand.count_only_linearizable(executor_.now_ms() < old_until_ms_);
 }
 
 void Keeper::drop(size_t at, std::string_view reason) {
   const std::shared_ptr<Mirror> mirror = kept_[at].mirror;
   const size_t max_list_bytes = kept_[at].feed->max_list_bytes();
   const bool busy = kept_[at].busy;
+  const bool for_linearizable = kept_[at].for_linearizable;
   kept_.erase(kept_.begin() + static_cast<ptrdiff_t>(at));  // and with it the feed
   mirror->set_condition({.supply = Supply::kRefused}, executor_.now_ms());
   mirrors_.remove(*mirror);
@@ -274,9 +274,9 @@ void Keeper::drop(size_t at, std::string_view reason) {
             {"one-key", mirror->extent().one_key}, {"reason", reason});
   const uint64_t until_ms = executor_.now_ms() + kRestMs;
   if (reason == kOld) old_until_ms_ = until_ms;
-  for (const Forwarded lasting :
-       {Forwarded::kLarge, Forwarded::kHot, Forwarded::kDenied, Forwarded::kRoom}) {
-    if (name_of(lasting) != reason) continue;
+  for (const Forwarded lasting : {Forwarded::kLarge, Forwarded::kHot, Forwarded::kDenied,
+                                  Forwarded::kRoom, Forwarded::kOld}) {
+    if (name_of(lasting) != reason || (lasting == Forwarded::kOld && !for_linearizable)) continue;
     if (resting_.size() >= kMaxResting) resting_.erase(resting_.begin());
     resting_.push_back({mirror->extent(), lasting, max_list_bytes, busy, until_ms});
   }

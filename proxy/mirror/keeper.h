@@ -10,7 +10,8 @@
 //   credentials  it has stopped for lack of a loan, or authentication was disabled
 //   history      its watch cannot resume, because the revision has been compacted
 //   room         there are too many, or they are too large together, and it is the least used
-//   old          members before 3.4.31 and 3.5.13 do not report progress reliably
+//   old          members before 3.4.31 and 3.5.13 do not report progress reliably, which all but
+//                linearizable reads need; or the endpoint is etcd's gRPC proxy
 //
 // After large, hot, denied and room, the range is forwarded for kRestMs.
 //
@@ -55,6 +56,7 @@ class Keeper {
     std::unique_ptr<Feed> feed;
     std::unique_ptr<DiskCopy> copy;  // may be null
     bool busy = false;  // it was made from the census
+    bool for_linearizable = false;
     uint64_t used_ms = 0;
     uint64_t saved_when_used = 0;
     uint64_t seen_reads = 0;
@@ -100,7 +102,6 @@ class Keeper {
   std::vector<Resting> resting_;
   std::vector<Demand::Candidate> candidates_;
   uint64_t old_until_ms_ = 0;
-  uint64_t lossy_until_ms_ = 0;  // the members' watches are assumed to lose events
   env::Timer timer_;
   const std::shared_ptr<Wake> wake_;
 };

@@ -24,7 +24,13 @@ struct Metrics {
         bypass(answered.with({"bypass"})),
         probes(registry.counter(
             "gatehouse_proxy_revision_probes_total",
-            "Revision probes sent to members, one per batch of linearizable reads.")),
+            "Revision probes and proofs sent to members, one per batch of linearizable reads.")),
+        proofs(registry.counter("gatehouse_proxy_cache_proofs_total",
+                                "Proofs of a whole mirror, which are made after its watch has "
+                                "caught up, and every few minutes.")),
+        lost_events(registry.counter("gatehouse_proxy_cache_lost_events_total",
+                                     "Times a mirror was found to be wrong because its watch had "
+                                     "lost an event.")),
         authorizations(registry.counter("gatehouse_proxy_authorizations_total",
                                         "Permission checks sent to members, one per batch of "
                                         "mirrored reads with the same token.")),
@@ -92,6 +98,8 @@ struct Metrics {
   metrics::Counter hit, stale_wait, miss, joined, bypass;
   std::vector<metrics::Counter> forwarded;  // by Forwarded
   metrics::Counter probes;
+  metrics::Counter proofs;
+  metrics::Counter lost_events;
   metrics::Counter authorizations;
   metrics::Counter reloads;
   metrics::Counter comparisons;

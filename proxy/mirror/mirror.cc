@@ -70,6 +70,11 @@ void Mirror::doubt() {
   wake_feed();
 }
 
+void Mirror::contradict(const View& view) {
+  contradicted_load_.store(view.load);
+  wake_feed();
+}
+
 void Mirror::note_quorum(uint64_t now_ms) {
   if (!verified()) raise(disputed_until_ms_, now_ms + kDeliveryMs);
 }
@@ -102,7 +107,7 @@ void Mirror::note_change(int64_t revision, uint64_t now_ms) {
 }
 
 int64_t Mirror::written(uint64_t now_ms) const {
-  return can_reach() || awaits_change(now_ms) ? written_.get() : 0;
+  return whole() || progress_trusted() || awaits_change(now_ms) ? written_.get() : 0;
 }
 
 void Mirror::confirm(int64_t revision, uint64_t asked_ms) {
@@ -257,6 +262,14 @@ std::optional<Caller> Mirrors::lister(const Mirror& mirror, uint64_t now_ms) con
 
 std::optional<Caller> Mirrors::prober(const Mirror& mirror, uint64_t now_ms) const {
   return mirror.borrowed() ? demand.loans.within(etcd::kAllKeys, now_ms) : mirror.own_caller();
+}
+
+std::optional<Caller> Mirrors::likely_lister(const Mirror& mirror, uint64_t now_ms) const {
+  std::optional<Caller> caller = lister(mirror, now_ms);
+  if (caller) return caller;
+  caller = demand.loans.within(mirror.range(), now_ms);
+  if (caller) caller->refused = nullptr;  // its loan is still good for its own keys
+  return caller;
 }
 
 size_t Mirrors::bytes() const {

@@ -41,6 +41,7 @@ class Mirror {
  public:
   // How long the members may take to deliver an event, and a sign of a quorum counts.
   static constexpr uint64_t kDeliveryMs = 3000;
+  static constexpr uint64_t kProofGraceMs = 45'000;
   // The old values that an automatic mirror keeps beyond those that its watchers still need.
   static constexpr size_t kAutomaticWindowBytes = size_t{1} << 20;
 
@@ -128,11 +129,24 @@ class Mirror {
   bool keys_only_with_lease() const { return version() != 0 && version() < 3'007'000; }
   // Members before 3.7 have no RangeStream.
   bool members_stream() const { return !keys_only_with_lease(); }
-  bool progress_trusted() const { return etcd::has_reliable_progress(version()); }
-  // Its watch has no known way to lose events. False while the version is unknown.
-  bool watch_trusted() const { return etcd::has_complete_watches(version()); }
+  // Its watch leads to etcd's gRPC proxy. That ignores progress requests, and changes to another member
+  // unnoticed, even to one with another history. A proof would not show that.
+  bool relayed() const { return relayed_.load(std::memory_order_relaxed); }
+  bool progress_trusted() const { return etcd::has_reliable_progress(version()) && !relayed(); }
+  // The watch's server has answered a progress request. Its version may be another server's.
+  bool progress_answered() const { return progress_answered_.load(std::memory_order_relaxed); }
   // The range has a way to get to a revision that has no event in it.
-  bool can_reach() const { return whole() || progress_trusted(); }
+  bool can_reach() const { return whole() || (progress_trusted() && progress_answered()); }
+  // Its periodic proof (prover.h) is long overdue, for example for lack of credentials.
+  bool overdue(uint64_t now_ms) const { return now_ms > proof_due_ms_.load() + kProofGraceMs; }
+  // A reader's proof of a range has been inconclusive, as others would be until the whole mirror is
+  // proven at this revision or a later one. 0: no such proof is wanted.
+  void want_proof(int64_t revision) { wanted_proof_.store(revision, std::memory_order_relaxed); }
+  int64_t wanted_proof() const { return wanted_proof_.load(std::memory_order_relaxed); }
+  bool wants_proof() const { return wanted_proof() != 0; }
+  // A reader's proof has shown that this view is wrong.
+  void contradict(const View& view);
+  bool contradicted() const { return contradicted_load_.load() == store.load(); }
   // Periodic progress that the members have told: watchers who want it are told then, too.
   uint64_t ticks() const { return ticks_.load(std::memory_order_relaxed); }
   // Executor::now_ms() since which there is no watch; 0: there is one.
@@ -147,8 +161,8 @@ class Mirror {
     note_quorum(now_ms);
     note_change(revision, now_ms);
   }
-  // The revision that a read needs to see all such changes. If the mirror cannot reach a revision
-  // without an event, this is 0 once the event is overdue.
+  // The revision that a read needs to see all such changes. If the members' release reports no
+  // progress, this is 0 once the event is overdue.
   int64_t written(uint64_t now_ms) const;
   // Such a change is missing, and its event is not overdue yet.
   bool awaits_change(uint64_t now_ms) const {
@@ -181,6 +195,11 @@ class Mirror {
   // Bytes of responses and events that a member would have had to send.
   void count_saved(uint64_t bytes) { saved_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
   uint64_t saved_bytes() const { return saved_bytes_.load(std::memory_order_relaxed); }
+  // Bytes of its events, proofs and comparisons.
+  void count_received(uint64_t bytes) {
+    received_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+  }
+  uint64_t received_bytes() const { return received_bytes_.load(std::memory_order_relaxed); }
 
   // --- For the feed and the keeper, on their loop.
   // Whether listed contents are proven follows from set_verified().
@@ -194,6 +213,9 @@ class Mirror {
   void set_identity(const etcd::ResponseHeader& header);  // also from other loops
   void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
+  void set_progress_answered(bool answered) { progress_answered_.store(answered); }
+  void set_relayed(bool relayed) { relayed_.store(relayed); }
+  void set_proof_due(uint64_t ms) { proof_due_ms_.store(ms); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
   void count_leaderless_refusal() { ++leaderless_refusals_; }
   void set_round_trip(uint64_t ms) { round_trip_ms_.store(ms, std::memory_order_relaxed); }
@@ -207,8 +229,6 @@ class Mirror {
   void settle(const etcd::ResponseHeader& cluster);
   void count_changes(uint64_t more) { changes_ += more; }
   uint64_t changes() const { return changes_; }  // events and lists since it was made
-  void count_received(uint64_t bytes) { received_bytes_ += bytes; }
-  uint64_t received_bytes() const { return received_bytes_; }  // of events and comparisons
 
  private:
   void wake_feed();
@@ -229,6 +249,11 @@ class Mirror {
   std::atomic<uint64_t> rested_ms_{0};
   std::atomic<bool> saved_without_auth_{false};
   std::atomic<int64_t> version_{0};
+  std::atomic<bool> progress_answered_{false};
+  std::atomic<bool> relayed_{false};
+  std::atomic<int64_t> wanted_proof_{0};
+  std::atomic<uint64_t> proof_due_ms_{0};
+  std::atomic<uint64_t> contradicted_load_{UINT64_MAX};
   std::atomic<uint64_t> ticks_{0};
   std::atomic<uint64_t> cut_off_since_ms_{0};
   std::atomic<uint64_t> leaderless_refusals_{0};
@@ -249,8 +274,8 @@ class Mirror {
   std::atomic<int64_t> watchers_{0};
   std::atomic<int64_t> partial_watchers_{0};
   std::atomic<uint64_t> saved_bytes_{0};
+  std::atomic<uint64_t> received_bytes_{0};
   uint64_t changes_ = 0;
-  uint64_t received_bytes_ = 0;
 
   Mutex mutex_;
   std::shared_ptr<Wake> feed_ GUARDED_BY(mutex_);
@@ -335,6 +360,16 @@ class Mirrors {
   // always one, unless the mirror is borrowed.
   std::optional<Caller> lister(const Mirror& mirror, uint64_t now_ms) const;
   std::optional<Caller> prober(const Mirror& mirror, uint64_t now_ms) const;
+  // The lister, or else a reader of some of the keys, who may be allowed all of them.
+  std::optional<Caller> likely_lister(const Mirror& mirror, uint64_t now_ms) const;
+
+  // A watch has lost an event, so no other watch of this cluster is relied on either.
+  void distrust_watches() { watches_distrusted_.store(true); }
+  // Whether linearizable reads may rely on the mirror's watch between its proofs.
+  bool trusts_watch(const Mirror& mirror, uint64_t now_ms) const {
+    return !watches_distrusted_.load(std::memory_order_relaxed) && mirror.can_reach() &&
+           etcd::has_complete_watches(mirror.version()) && !mirror.overdue(now_ms);
+  }
 
   size_t bytes() const;
   bool serves_dns(const Mirror& mirror) const {
@@ -359,6 +394,7 @@ class Mirrors {
   mutable Mutex mutex_;
   std::shared_ptr<const MirrorList> list_ GUARDED_BY(mutex_);
   std::atomic<const MirrorList*> current_{nullptr};
+  std::atomic<bool> watches_distrusted_{false};
 };
 
 }  // namespace gatehouse::mirror

@@ -29,7 +29,7 @@ Reader::Reader(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
       metrics_(metrics),
       wake_(std::make_shared<Wake>(executor_, [this] { on_changed(); })),
       lists_(executor_),
-      gathering_(executor_, [this] { on_gathered(); }),
+      gathering_(executor_, [this] { executor_.at_turn_end(*this); }),
       patience_(executor_, [this] { look_at_times(); }) {
   mirrors_.listeners.add(wake_);
   list_ = std::make_shared<const MirrorList>();
@@ -50,23 +50,24 @@ Reader::~Reader() {
   for (const Probe& probe : probes_) CHECK(probe.waiters.empty());
 }
 
-const View& Reader::view(Mirror& mirror) {
-  auto cached = std::ranges::find(views_, &mirror, &Cached::mirror);
-  if (cached == views_.end()) {
-    CHECK_MSG(list_->has(mirror), "a mirror of other mirrors");
-    cached = views_.insert(cached, {&mirror, mirror.store.view()});
-    executor_.at_turn_end(*this);
-  } else if (cached->view->revision != mirror.store.revision()) {
-    cached->view = mirror.store.view();
-  }
-  ++cached->reads;
-  return *cached->view;
+Reader::Cached& Reader::cached(Mirror& mirror) {
+  const auto found = std::ranges::find(views_.rbegin(), views_.rend(), &mirror, &Cached::mirror);
+  if (found != views_.rend()) return *found;
+  CHECK_MSG(list_->has(mirror), "a mirror of other mirrors");
+  executor_.at_turn_end(*this);
+  return views_.emplace_back(Cached{&mirror});
 }
 
-void Reader::count_saved(const Mirror& mirror, size_t bytes) {
-  const auto cached = std::ranges::find(views_, &mirror, &Cached::mirror);
-  CHECK(cached != views_.end());
-  cached->saved_bytes += kCallBytes + bytes;
+const View& Reader::view(Mirror& mirror) {
+  Cached& entry = cached(mirror);
+  if (!entry.view || entry.view->revision != mirror.store.revision())
+    entry.view = mirror.store.view();
+  ++entry.reads;
+  return *entry.view;
+}
+
+void Reader::count_saved(Mirror& mirror, size_t bytes) {
+  cached(mirror).saved_bytes += kCallBytes + bytes;
 }
 
 uint64_t Reader::age_ms(const Mirror& mirror) const {
@@ -86,7 +87,7 @@ void Reader::wait_current(Mirror& mirror, Waiter& waiter, int64_t history) {
   waiter.revision_ = 0;
   waiter.history_ = history;
   put(waiter, next_probe_);
-  mirror.expect_probe(waiter.since_ms_);
+  if (history == 0 || waiter.needs_contents()) mirror.expect_probe(waiter.since_ms_);
   // At the end of the turn, for all reads that arrived in it.
   executor_.at_turn_end(*this);
 }
@@ -119,7 +120,7 @@ void Reader::cancel(Waiter& waiter) {
 
 void Reader::on_turn_end() {
   if (!next_probe_.empty() && probes_.empty()) {
-    next_probe_.size() >= company_ ? start_probe() : gathering_.arm(0);
+    company_.is_complete(next_probe_.size()) ? start_probe() : gathering_.arm(0);
   } else if (!next_probe_.empty() && probes_.size() < kMaxProbes) {
     const uint64_t waited_ms = executor_.now_ms() - probes_.back().asked_ms;
     waited_ms >= kOverlapMs ? start_probe() : gathering_.arm(kOverlapMs - waited_ms);
@@ -154,7 +155,6 @@ void Reader::start_probe() {
   probe.settles = std::ranges::none_of(probes_, &Probe::settles);
   if (probe.settles) highest_seen_.mark();
   probe.connection = upstream_.last_connection();
-  gathered_ = 0;
   gathering_.cancel();
   for (Waiter* waiter : next_probe_) waiter->list_ = &probe.waiters;
   probe.waiters.splice(probe.waiters.end(), next_probe_);
@@ -208,11 +208,6 @@ void Reader::probe_without_credentials(Probe& probe, const rpc::CallOptions& opt
                     });
 }
 
-void Reader::on_gathered() {
-  if (std::exchange(gathered_, next_probe_.size()) == next_probe_.size()) company_ = 0;
-  executor_.at_turn_end(*this);
-}
-
 void Reader::on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response) {
   const Status status = result.status;
   if (status.code() == StatusCode::kOutOfRange) return without_history(probe, status);
@@ -224,8 +219,7 @@ void Reader::on_probed(Probe& probe, const rpc::CallResult& result, std::string_
     return finish(probe.waiters, status);
   }
   const etcd::ResponseHeader header = header_of(response);
-  // Not all: where clients ask at their own pace, each probe would wait for more than the last.
-  company_ = (probe.waiters.size() + next_probe_.size()) * 7 / 8;
+  company_.on_answer(probe.waiters.size() + next_probe_.size());
   if (probe.settles) settle_floors(probe, header.revision);
   for (const auto& mirror : *list_) {
     mirror->note_quorum(executor_.now_ms());

@@ -7,8 +7,7 @@
 // A linearizable read waits for a probe - one read of a member's revision, begun after the read
 // arrived and shared by all that wait by then - and then for its mirror to have that revision.
 // Reads that arrive meanwhile share the next probe, which starts when the last one has ended or is
-// kOverlapMs old. After a probe for many, the next is delayed while each turn brings more readers,
-// but never while the loop is idle.
+// kOverlapMs old; see also company.h.
 //
 // Thread: the upstream's loop.
 #pragma once
@@ -26,6 +25,7 @@
 #include "common/env/executor.h"
 #include "common/env/paced_work.h"
 #include "common/rpc/client.h"
+#include "proxy/mirror/company.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
 #include "proxy/upstream/upstream.h"
@@ -95,8 +95,10 @@ class Reader final : private env::TurnEndHook {
   // To answer a read by: the newest there is. Valid until the end of the turn or the next call for
   // this mirror.
   const View& view(Mirror& mirror);
-  // A response of this size was made from the last view().
-  void count_saved(const Mirror& mirror, size_t bytes);
+  // Instead of view(), for a read that is answered from a proof.
+  void count_read(Mirror& mirror) { ++cached(mirror).reads; }
+  // A response of this size was made after either.
+  void count_saved(Mirror& mirror, size_t bytes);
   bool member_answers() const { return upstream_.usable(); }
   // For how long the mirror may have missed something.
   uint64_t age_ms(const Mirror& mirror) const;
@@ -126,6 +128,14 @@ class Reader final : private env::TurnEndHook {
     bool settles = false;     // highest_seen_ was marked for it
   };
 
+  struct Cached {
+    Mirror* mirror;
+    std::shared_ptr<const View> view;  // null until it is asked for
+    uint64_t reads = 0;                // this turn
+    uint64_t saved_bytes = 0;
+  };
+
+  Cached& cached(Mirror& mirror);
   void on_turn_end() override;
   void put(Waiter& waiter, std::list<Waiter*>& list);
   static bool has_reached(const Waiter& waiter);
@@ -134,7 +144,6 @@ class Reader final : private env::TurnEndHook {
   void start_probe();
   void probe_without_credentials(Probe& probe, const rpc::CallOptions& options);
   void end_probe(const Probe& probe);
-  void on_gathered();
   void on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response);
   void await_revision(Probe& probe, int64_t revision);
   void without_history(Probe& probe, const Status& why);
@@ -157,12 +166,6 @@ class Reader final : private env::TurnEndHook {
 
   env::PacedWork lists_;
 
-  struct Cached {
-    Mirror* mirror;
-    std::shared_ptr<const View> view;
-    uint64_t reads = 0;  // this turn
-    uint64_t saved_bytes = 0;
-  };
   std::shared_ptr<const MirrorList> list_;
   std::vector<Cached> views_;  // taken in this turn
 
@@ -170,8 +173,7 @@ class Reader final : private env::TurnEndHook {
   std::list<Probe> probes_;  // in flight, oldest first
   std::list<Waiter*> reaching_;
   std::list<Waiter*> ready_;
-  size_t company_ = 0;    // for so many the next probe is not put off
-  size_t gathered_ = 0;   // how many waited for it a turn ago
+  Company company_;
   env::Timer gathering_;  // until the next probe may start
   env::Timer patience_;
 

@@ -64,8 +64,10 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
     return true;
   });
   published_record_bytes_ = record_bytes_;
-  auto view = std::make_shared<const View>(View{revision, tree_});
+  auto view = std::make_shared<const View>(View{revision, tree_, load() + 1, put_bytes_});
   const MutexLock lock(mutex_);
+  ++load_;
+  complete_ = Completeness(Completeness::Mark{revision, put_bytes_});
   if (new_history) {
     ++history_;
     anonymous_revision_ = 0;
@@ -81,6 +83,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   replaced_revision_ = last_revision();
   view_ = std::move(view);
   revision_.store(revision, std::memory_order_release);
+  published_keys_ = tree_.size();
   published_tree_bytes_ = tree_bytes();
 }
 
@@ -131,6 +134,7 @@ bool Store::may_exceed_window(size_t bytes) const {
 void Store::put(int64_t revision, EntryRef entry) {
   Step& step = pending(revision);
   record_bytes_ += bytes_of(entry);
+  put_bytes_ += entry->record().size();
   const EntryRef replaced = tree_.put(entry);
   record_bytes_ -= bytes_of(replaced);
   const bool creation = entry->revisions().created == revision;
@@ -154,7 +158,7 @@ void Store::publish(int64_t revision) {
     CHECK(pending_.back()->revision <= revision);
   }
   if (revision <= this->revision()) return;
-  auto view = std::make_shared<const View>(View{revision, tree_});
+  auto view = std::make_shared<const View>(View{revision, tree_, load(), put_bytes_});
   std::shared_ptr<const View> old;  // destroyed after the lock
   {
     const MutexLock lock(mutex_);
@@ -171,6 +175,7 @@ void Store::publish(int64_t revision) {
     old = std::exchange(view_, std::move(view));
     drop_expired_steps();
     revision_.store(revision, std::memory_order_release);
+    published_keys_ = tree_.size();
     published_tree_bytes_ = tree_bytes();
   }
   pending_.clear();
@@ -230,6 +235,29 @@ std::optional<Tree> Store::at(int64_t revision) const {
   if (revision > view_->revision) return std::nullopt;
   auto after = first_from(steps_, revision + 1);
   return after == steps_.begin() ? oldest_tree_ : (*std::prev(after))->tree;
+}
+
+Store::Basis Store::basis(const KeyRange& range) const {
+  const MutexLock lock(mutex_);
+  const Completeness::Mark mark = complete_.of(range);
+  return {view_, mark.revision, view_->put_bytes - mark.put_bytes};
+}
+
+void Store::note_complete(const View& view, const std::optional<KeyRange>& range,
+                          int64_t revision) {
+  const MutexLock lock(mutex_);
+  if (view.load != view_->load) return;
+  const Completeness::Mark mark{revision, view.put_bytes};
+  range ? complete_.raise(*range, mark) : complete_.raise(mark);
+}
+
+std::shared_ptr<const View> Store::view_up_to(int64_t revision) const {
+  std::shared_ptr<const View> newest = view();
+  if (newest->revision <= revision) return newest;
+  std::optional<Tree> tree = at(revision);
+  if (!tree || load() != newest->load) return nullptr;
+  return std::make_shared<const View>(
+      View{revision, *std::move(tree), newest->load, newest->put_bytes});
 }
 
 bool Store::unchanged_since(int64_t revision, const Tree& tree, const KeyRange& range,

@@ -32,6 +32,7 @@
 #include "common/base/client_memory.h"
 #include "common/base/mutex.h"
 #include "common/base/raise.h"
+#include "proxy/mirror/proof.h"
 #include "proxy/mirror/tree.h"
 
 namespace gatehouse::mirror {
@@ -58,6 +59,8 @@ struct Step {
 struct View {
   int64_t revision = 0;  // 0: never filled
   Tree tree;
+  uint64_t load = 0;       // counts the calls of Store::reset()
+  uint64_t put_bytes = 0;  // of all pairs that events have brought so far
 };
 
 class Store {
@@ -118,6 +121,23 @@ class Store {
   // The last of these since reset(). What was before an event is not told where that is older.
   int64_t compacted() const;
 
+  // --- For proofs (proof.h). Any thread.
+
+  struct Basis {
+    std::shared_ptr<const View> view;
+    int64_t complete_to = 0;   // for the range
+    uint64_t later_bytes = 0;  // about how much the store has been sent since, for any key
+  };
+  Basis basis(const KeyRange& range) const;
+  // A proof has found `view` complete for a range, or without one for all keys.
+  void note_complete(const View& view, const std::optional<KeyRange>& range, int64_t revision);
+  // The newest view that is not beyond this revision; null if the window has left it.
+  std::shared_ptr<const View> view_up_to(int64_t revision) const;
+  // Of view(), without taking it.
+  uint64_t load() const { return load_.load(); }
+  size_t keys() const { return published_keys_.load(std::memory_order_relaxed); }
+  size_t view_bytes() const { return published_tree_bytes_.load(std::memory_order_relaxed); }
+
   // --- What a permission covers. Any thread, but set_access_version() is the feed's.
 
   // Beyond the window, the store knows only that some key has been deleted, but not which.
@@ -172,6 +192,7 @@ class Store {
   Tree tree_;
   size_t record_bytes_ = 0;
   size_t published_record_bytes_ = 0;
+  uint64_t put_bytes_ = 0;
   size_t max_bytes_ = SIZE_MAX;
   size_t uncopied_bytes_ = 0;  // of nodes that the last pending step can still copy
   std::vector<std::shared_ptr<Step>> pending_;
@@ -186,6 +207,8 @@ class Store {
   std::atomic<int64_t> anonymous_revision_{0};
   std::atomic<uint64_t> anonymous_ms_{0};
   std::atomic<int64_t> shown_revision_{0};
+  std::atomic<uint64_t> load_{0};
+  std::atomic<size_t> published_keys_{0};
   std::atomic<size_t> published_tree_bytes_{0};
   std::atomic<size_t> window_bytes_{0};   // changes under the mutex
   std::atomic<bool> has_expired_{false};  // some steps may be kept only for a cursor
@@ -194,6 +217,7 @@ class Store {
   int64_t expired_ GUARDED_BY(mutex_) = 0;            // steps up to here are kept only for cursors
   client_memory::Hold oversized_ GUARDED_BY(mutex_);  // steps that are not in window_bytes_
   std::shared_ptr<const View> view_ GUARDED_BY(mutex_);
+  Completeness complete_ GUARDED_BY(mutex_);
   std::deque<std::shared_ptr<const Step>> steps_ GUARDED_BY(mutex_);
   int64_t oldest_ GUARDED_BY(mutex_) = 0;
   Tree oldest_tree_ GUARDED_BY(mutex_);

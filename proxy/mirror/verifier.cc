@@ -42,7 +42,7 @@ Verifier::Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t 
 }
 
 void Verifier::verify() {
-  if (mirror_.verified() || check_ || awaited_ != Awaited::kNothing || listing_ ||
+  if (mirror_.verified() || check_ || awaited_ != Awaited::kNothing || digest_check_ || listing_ ||
       compare_timer_.armed())
     return;
   std::optional<Caller> caller = context_.mirrors.prober(mirror_, upstream_.executor().now_ms());
@@ -105,14 +105,32 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
   // All verifiers are due at the same moment, and share the call.
   const uint64_t running_ms = upstream_.executor().now_ms() - context_.started_ms;
   source_timer_.arm(kSourceCheckMs - running_ms % kSourceCheckMs);
-  if (std::exchange(awaited_, Awaited::kNothing) == Awaited::kNothing) return owner_.on_verified();
-  succeed();
+  const Awaited awaited = std::exchange(awaited_, Awaited::kNothing);
+  if (awaited == Awaited::kNothing) return owner_.on_verified();
+  awaited == Awaited::kHistory ? check_digest() : succeed();
+}
+
+void Verifier::check_digest() {
+  std::optional<Caller> caller = context_.mirrors.lister(mirror_, upstream_.executor().now_ms());
+  if (!caller) return schedule_comparison();
+  const std::shared_ptr<const View> view = mirror_.store.view();
+  digest_check_.emplace(
+      upstream_, mirror_, *std::move(caller),
+      FullCheck::Question{view, view->revision, /*since=*/std::nullopt, proof_connection_},
+      [this, revision = view->revision](FullCheck::Outcome outcome) {
+        digest_check_.reset();
+        if (outcome == FullCheck::Outcome::kUnanswered) return retry_timer_.arm(kRetryMs);
+        if (outcome != FullCheck::Outcome::kSame) return schedule_comparison();
+        mirror_.store.forget_before(revision);
+        succeed();
+      });
 }
 
 void Verifier::schedule_comparison() {
   must_compare_ = true;
   awaited_ = Awaited::kNothing;
   check_.reset();
+  digest_check_.reset();
   source_call_.reset();
   mirror_.note_quorum(upstream_.executor().now_ms());
   owner_.on_unproven();

@@ -2,9 +2,10 @@
 // cluster's history, or finds that it does not.
 //
 // A HistoryCheck settles it with one read if any connection has survived. So does a member that
-// reports the mirror's history ID. Otherwise, as with etcd, the range is listed at the mirror's
-// revision and compared with the mirror, pair by pair. That costs as much as a reload, so it waits
-// for a random delay, but watchers carry on if nothing differs.
+// reports the mirror's history ID and the digest of its keys. The ID alone would not show a reverted
+// volume. Otherwise, as with etcd, the range is listed at the mirror's revision and compared with the
+// mirror, pair by pair. That costs as much as a reload, so it waits for a random delay, but watchers
+// carry on if nothing differs.
 //
 // The same comparison follows if the Sources are not confirmed. They are checked in every proof,
 // when a watch meets another history, and periodically.
@@ -22,10 +23,12 @@
 
 #include "common/env/executor.h"
 #include "proxy/mirror/feed_context.h"
+#include "proxy/mirror/full_check.h"
 #include "proxy/mirror/history_check.h"
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
+#include "proxy/mirror/prover.h"
 #include "proxy/mirror/sources.h"
 #include "proxy/upstream/upstream.h"
 
@@ -50,13 +53,15 @@ class Verifier final : private Listing::Owner {
     // The range has to be listed again, after `delay_ms`. `replaced`: the mirror is known to be
     // wrong; otherwise its revision is compacted and cannot be compared.
     virtual void on_unverifiable(bool replaced, uint64_t delay_ms) = 0;
+    // The history is the same, but the mirror is wrong.
+    virtual void on_lost_event() = 0;
 
    protected:
     ~Owner() = default;
   };
 
   // For a mirror that has just been listed from the cluster `cluster_id`, over connections up to
-  // `connection`. All outlive it. The owner may destroy it in on_unverifiable().
+  // `connection`. All outlive it. The owner may destroy it in on_unverifiable() and on_lost_event().
   Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t cluster_id,
            uint64_t connection, Sources sources = {});
 
@@ -65,6 +70,7 @@ class Verifier final : private Listing::Owner {
   // Ends in Owner::on_verified(), or in a comparison.
   void check_sources();
   Sources& sources() { return sources_; }
+  Prover& prover() { return prover_; }
 
   // Connections up to this one lead to the mirror's history (CallKind::max_connection).
   uint64_t connection() const { return connection_; }
@@ -74,6 +80,7 @@ class Verifier final : private Listing::Owner {
   void begin_proof();
   void on_checked(HistoryCheck::Outcome outcome);
   void on_sources(const Status& status, std::string_view response);
+  void check_digest();
   void schedule_comparison();
   void compare();
   void succeed();
@@ -103,10 +110,12 @@ class Verifier final : private Listing::Owner {
   uint64_t proof_doubts_ = 0;
   uint64_t proof_connection_ = 0;
   std::optional<HistoryCheck> check_;
+  std::optional<FullCheck> digest_check_;
   std::optional<Listing> listing_;
   env::Timer retry_timer_;
   env::Timer compare_timer_;
   env::Timer source_timer_;
+  Prover prover_{mirror_, context_, [this] { owner_.on_lost_event(); }};
 };
 
 }  // namespace gatehouse::mirror

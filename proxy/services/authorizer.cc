@@ -12,6 +12,7 @@
 #include "etcd/usage/forwarded.h"
 #include "proxy/mirror/history_check.h"
 #include "proxy/mirror/reader.h"
+#include "proxy/mirror/revision_question.h"
 
 namespace gatehouse::services {
 
@@ -98,6 +99,7 @@ struct PermissionQuestion final : Misses::Waiter {
   rpc::Metadata metadata;
   std::string key;
   std::string end;
+  int64_t revision = 0;
   bool serializable = false;
   bool automatic = false;         // the mirror
   std::vector<uint64_t> renewed;  // the permissions that are asked for in place of asked()
@@ -140,7 +142,7 @@ std::optional<PermittedAt> Authorizer::allows_in_outage(const rpc::Metadata& met
 }
 
 void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
-                     const KeyRange& range, bool serializable, Waiter& waiter) {
+                     const KeyRange& range, bool serializable, Waiter& waiter, int64_t revision) {
   waiter.question_ = std::make_unique<PermissionQuestion>(*this, waiter);
   PermissionQuestion& question = *waiter.question_;
   question.credentials = credentials_of(metadata);
@@ -149,15 +151,48 @@ void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror
   question.metadata.emplace_back(etcd::kAskGrantKey, "true");
   question.key = range.key;
   question.end = range.end;
+  question.revision = revision;
   question.serializable = serializable;
   question.automatic = mirror.automatic();
-  // A wider question can be refused and audited. That is not worth it for the reader of one key in
-  // a mirror that others have caused.
-  const bool wide = question.credentials.empty() || !mirror.automatic() ||
-                    (!mirror.extent().one_key &&
-                     recent_.has_read_more(question.credentials, mirror.range(), range));
+  const bool wide = is_worth_asking_widely(question.credentials, mirror, range);
   question.cut = wide ? mirror.prefix().size() : kAsWanted;
   if (!serializable || !ask_renewal(question)) ask_next(question);
+}
+
+// A wider question can be refused and audited. That is not worth it for the reader of one key in a
+// mirror that others have caused.
+bool Authorizer::is_worth_asking_widely(std::string_view credentials, const mirror::Mirror& mirror,
+                                        const KeyRange& range) {
+  return credentials.empty() || !mirror.automatic() ||
+         (!mirror.extent().one_key && recent_.has_read_more(credentials, mirror.range(), range));
+}
+
+bool Authorizer::was_refused(const rpc::Metadata& metadata, const KeyRange& range) {
+  const std::string_view credentials = credentials_of(metadata);
+  return !credentials.empty() &&
+         recent_.knows(credentials, range, /*allowed=*/false, executor_.now_ms());
+}
+
+bool Authorizer::may_ask_for_all(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
+                                 const KeyRange& range) {
+  return !was_refused(metadata, mirror.range()) &&
+         is_worth_asking_widely(credentials_of(metadata), mirror, range);
+}
+
+void Authorizer::note_allowed(const rpc::Metadata& metadata, mirror::Mirror& mirror,
+                              const KeyRange& range, PermittedAt at) {
+  const std::string_view credentials = credentials_of(metadata);
+  if (credentials.empty()) {
+    if (mirror.verified()) mirror.store.note_anonymous_access(at.revision, at.asked_ms);
+    return;
+  }
+  recent_.remember(credentials, range, /*allowed=*/true, at.asked_ms + kValidMs, at);
+  on_allowed(metadata, range, at, /*lend=*/mirror.automatic());
+}
+
+void Authorizer::note_refused(const rpc::Metadata& metadata, const KeyRange& range,
+                              const Status& why) {
+  on_refused(credentials_of(metadata), range, why);
 }
 
 bool Authorizer::ask_renewal(PermissionQuestion& question) {
@@ -192,7 +227,14 @@ void Authorizer::choose(PermissionQuestion& question) {
 
 void Authorizer::ask_next(PermissionQuestion& question) {
   choose(question);
-  send(question, encode_permission_check(question.asked(), question.serializable));
+  std::string request = encode_permission_check(question.asked(), question.serializable);
+  if (question.revision > 0) {
+    std::string operation;
+    codec::append_bytes_field(operation, fields::RequestOp::kRequestRange,
+                              mirror::revision_request(question.asked_key, question.revision));
+    codec::append_bytes_field(request, fields::TxnRequest::kSuccess, operation);
+  }
+  send(question, request);
 }
 
 void Authorizer::send(PermissionQuestion& question, const std::string& request) {
@@ -212,13 +254,16 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
   const PermittedAt at{header.revision, question.grant.version, question.asked_ms};
   if (allowed && question.renewed.empty()) {
     recent_.remember(question.credentials, question.asked(), /*allowed=*/true, until_ms, at);
-    on_allowed(question, question.asked(), at);
+    on_allowed(question.metadata, question.asked(), at, /*lend=*/question.automatic);
   } else if (allowed) {
+    // A renewal may include ranges of automatic mirrors, whichever read has caused it.
     for (const auto& each : recent_.renew(question.credentials, question.renewed, until_ms, at)) {
-      on_allowed(question, each.range, at);
+      on_allowed(question.metadata, each.range, at, /*lend=*/true);
     }
   } else if (!unanswered) {
-    on_refused(question, result.status);
+    const bool renewal = !question.renewed.empty();
+    on_refused(question.credentials, renewal ? std::nullopt : std::optional(question.asked()),
+               result.status);
     if (!std::exchange(question.renewed, {}).empty()) return ask_next(question);
     if (result.status.code() == StatusCode::kPermissionDenied && question.cut != kAsWanted) {
       question.narrow();
@@ -241,32 +286,29 @@ std::optional<PermittedAt> Authorizer::stale_permission(const rpc::Metadata& met
   return stale_->cache.knows(credentials_of(metadata), range, /*allowed=*/true, executor_.now_ms());
 }
 
-void Authorizer::on_allowed(const PermissionQuestion& question, const KeyRange& range,
-                            PermittedAt at) {
-  // A renewal may include ranges of automatic mirrors, whichever read has caused it.
-  if (loans_ != nullptr && (question.automatic || !question.renewed.empty()))
-    loans_->lend(question.metadata, range, executor_.now_ms());
+void Authorizer::on_allowed(const rpc::Metadata& metadata, const KeyRange& range, PermittedAt at,
+                            bool lend) {
+  if (loans_ != nullptr && lend) loans_->lend(metadata, range, executor_.now_ms());
   if (!stale_) return;
   const MutexLock lock(stale_->mutex);
-  stale_->cache.remember(question.credentials, range, /*allowed=*/true,
-                         question.asked_ms + stale_->max_age_ms, at);
+  stale_->cache.remember(credentials_of(metadata), range, /*allowed=*/true,
+                         at.asked_ms + stale_->max_age_ms, at);
 }
 
-void Authorizer::on_refused(const PermissionQuestion& question, const Status& why) {
+void Authorizer::on_refused(std::string_view credentials, const std::optional<KeyRange>& range,
+                            const Status& why) {
   const bool denied = why.code() == StatusCode::kPermissionDenied;
-  const bool renewal = !question.renewed.empty();  // the member does not say which range
-  if (renewal) {
-    recent_.forget(question.credentials);
+  if (!range) {
+    recent_.forget(credentials);
   } else if (denied) {
-    recent_.remember(question.credentials, question.asked(), /*allowed=*/false,
-                     question.asked_ms + kNarrowMs);
+    recent_.remember(credentials, *range, /*allowed=*/false, executor_.now_ms() + kNarrowMs);
   }
   if (!stale_) return;
   const MutexLock lock(stale_->mutex);
-  if ((denied && renewal) || etcd::is_token_error(why.message())) {
-    stale_->cache.forget(question.credentials);
+  if ((denied && !range) || etcd::is_token_error(why.message())) {
+    stale_->cache.forget(credentials);
   } else if (denied) {
-    stale_->cache.revoke(question.credentials, question.asked());
+    stale_->cache.revoke(credentials, *range);
   }
 }
 

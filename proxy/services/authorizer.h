@@ -98,16 +98,30 @@ class Authorizer {
                                               const etcd::KeyRange& range);
   std::optional<PermittedAt> stale_permission(const rpc::Metadata& metadata,
                                               const etcd::KeyRange& range);
-  // `range` is within the mirror.
+  // `range` is within the mirror. With a `revision`, the check also fails if that cannot be read.
   void ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror, const etcd::KeyRange& range,
-           bool serializable, Waiter& waiter);
+           bool serializable, Waiter& waiter, int64_t revision = 0);
   void cancel(Waiter& waiter);
+
+  // For proofs, which members check like any read.
+  bool was_refused(const rpc::Metadata& metadata, const etcd::KeyRange& range);
+  // Whether the reader of `range` is likely to be allowed the whole mirror.
+  bool may_ask_for_all(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
+                       const etcd::KeyRange& range);
+  void note_allowed(const rpc::Metadata& metadata, mirror::Mirror& mirror,
+                    const etcd::KeyRange& range, PermittedAt at);
+  void note_refused(const rpc::Metadata& metadata, const etcd::KeyRange& range, const Status& why);
 
  private:
   friend struct PermissionQuestion;
 
-  void on_allowed(const PermissionQuestion& question, const etcd::KeyRange& range, PermittedAt at);
-  void on_refused(const PermissionQuestion& question, const Status& why);
+  bool is_worth_asking_widely(std::string_view credentials, const mirror::Mirror& mirror,
+                              const etcd::KeyRange& range);
+  void on_allowed(const rpc::Metadata& metadata, const etcd::KeyRange& range, PermittedAt at,
+                  bool lend);
+  // Without a range, the member has not said which of the caller's it refuses.
+  void on_refused(std::string_view credentials, const std::optional<etcd::KeyRange>& range,
+                  const Status& why);
   // Sets the widest range that has not been refused lately.
   void choose(PermissionQuestion& question);
   bool ask_renewal(PermissionQuestion& question);

@@ -18,11 +18,6 @@ constexpr uint64_t kProbeIntervalMs = mirror::Reader::kOverlapMs;
 ConcurrentReads::ConcurrentReads(upstream::Upstream& upstream)
     : upstream_(upstream), groups_(kGroups) {}
 
-void ConcurrentReads::note_revision(int64_t revision) {
-  if (revision_ != 0 && revision != revision_) changing_until_ms_ = now_ms() + kStandstillMs;
-  revision_ = revision;
-}
-
 ConcurrentReads::Group& ConcurrentReads::group_of(const rpc::Metadata& metadata, bool mirrored) {
   size_t hash = mirrored ? 1 : 0;
   for (const auto& [name, value] : metadata) {
@@ -46,16 +41,13 @@ ConcurrentReads::Ticket::~Ticket() {
   --group_.waiting;
 }
 
-bool ConcurrentReads::Ticket::can_share_probe() const {
+bool ConcurrentReads::Ticket::is_in_crowd() const {
   const uint64_t now_ms = reads_.now_ms();
   const bool returning = now_ms <= group_.answered_ms + kProbeIntervalMs;
   const size_t readers = std::max(group_.waiting, returning ? group_.answered : 0);
-  if (readers < kMinReadsPerProbe || now_ms < reads_.paused_until_ms_) return false;
-  const uint64_t round_trip_ms = reads_.upstream_.round_trip_ms();
-  if (round_trip_ms <= kMaxNearMs) return true;
-  // The readers are spread over all probes of a round trip.
-  return now_ms >= reads_.changing_until_ms_ &&
-         readers / kMinReadsPerProbe >= round_trip_ms / kProbeIntervalMs;
+  // The readers are spread over all questions of a round trip.
+  return readers >= (reads_.upstream_.has_history() ? kMinReadsAtGatehouse : kMinReadsPerProbe) &&
+         readers / kMinReadsPerProbe >= reads_.upstream_.round_trip_ms() / kProbeIntervalMs;
 }
 
 }  // namespace gatehouse::services

@@ -1,10 +1,7 @@
-// ConcurrentReads: whether a linearizable read is one of enough to share a revision probe
-// (mirror/reader.h). Otherwise an automatic mirror saves the members nothing, and it is forwarded.
+// ConcurrentReads: whether a linearizable read is one of enough to share a question to a member
+// (mirror/read_check.h). Otherwise a small read saves the members nothing by using a mirror.
 //
-// A probe can cost two messages and two round trips: if other keys have been written, the mirror
-// needs a progress notification to reach the revision. So the reads of distant members share probes
-// only while the cluster's revision stands still. A read that the mirror keeps waiting is forwarded
-// after all, and so are new ones for a while.
+// A read that an automatic mirror keeps waiting is forwarded after all, and so are new ones for a while.
 //
 // Thread: the upstream's loop.
 #pragma once
@@ -23,8 +20,9 @@ class ConcurrentReads {
 
  public:
   static constexpr size_t kMinReadsPerProbe = 4;
+  // A read costs a Gatehouse member so little that fewer would save less than the proxy spends.
+  static constexpr size_t kMinReadsAtGatehouse = 16;
   static constexpr uint64_t kMaxNearMs = 1;  // of a round trip
-  static constexpr uint64_t kStandstillMs = 5000;
   // A read waits for its mirror for as long as its probe took, and this much longer.
   static constexpr uint64_t kSpareMs = 4;
   static constexpr uint64_t kPausePerLostMs = 20;  // so a slow mirror costs 5 % of the time
@@ -38,7 +36,7 @@ class ConcurrentReads {
     Ticket(const Ticket&) = delete;
     Ticket& operator=(const Ticket&) = delete;
 
-    bool can_share_probe() const;
+    bool is_in_crowd() const;
 
    private:
     ConcurrentReads& reads_;
@@ -48,8 +46,8 @@ class ConcurrentReads {
   // `upstream` outlives it, and it outlives the tickets.
   explicit ConcurrentReads(upstream::Upstream& upstream);
 
-  // A member has reported this revision for a linearizable read.
-  void note_revision(int64_t revision);
+  bool members_are_near() const { return upstream_.round_trip_ms() <= kMaxNearMs; }
+  bool paused() const { return now_ms() < paused_until_ms_; }
   // A read has waited this long for its mirror in vain.
   void note_lost_time(uint64_t ms) { paused_until_ms_ = now_ms() + kPausePerLostMs * ms; }
 
@@ -69,8 +67,6 @@ class ConcurrentReads {
 
   upstream::Upstream& upstream_;
   std::vector<Group> groups_;
-  int64_t revision_ = 0;
-  uint64_t changing_until_ms_ = 0;
   uint64_t paused_until_ms_ = 0;
 };
 

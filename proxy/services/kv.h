@@ -2,8 +2,7 @@
 //
 //   serializable                     at once, with the mirror's revision in the header, unless that
 //                                    lacks a write or an event that a client has seen
-//   linearizable                     after a probe for the cluster's revision (mirror/reader.h); from
-//                                    an automatic mirror only if it is large, or shares the probe
+//   linearizable                     after a proof or a probe, if that is worth it (mirror/read_check.h)
 //   with an older revision           from the window, else by a member
 //   "x-gatehouse-max-staleness: 1s"  as serializable while the mirror is surely no older than that,
 //                                    else as linearizable; a Go duration
@@ -27,6 +26,7 @@
 #include "proxy/services/concurrent_reads.h"
 #include "proxy/services/misses.h"
 #include "proxy/services/passthrough.h"
+#include "proxy/services/read_proofs.h"
 
 namespace gatehouse::services {
 
@@ -35,6 +35,7 @@ struct ReadSources {
   mirror::Reader& reader;
   Misses& misses;
   Authorizer& authorizer;
+  ReadProofs& proofs;
   ConcurrentReads& concurrent;
 };
 

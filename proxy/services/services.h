@@ -38,14 +38,16 @@ struct FromMirrors {
         misses(upstream, client::kRange.path, limits),
         authorizer(upstream, metrics, limits,
                    mirrors.options().automatic ? &mirrors.demand.loans : nullptr),
+        proofs(reader, authorizer, upstream),
         concurrent_reads(upstream),
         watch(reader, authorizer, upstream, limits) {}
 
-  ReadSources read_sources() { return {reader, misses, authorizer, concurrent_reads}; }
+  ReadSources read_sources() { return {reader, misses, authorizer, proofs, concurrent_reads}; }
 
   mirror::Reader reader;
   Misses misses;
   Authorizer authorizer;
+  ReadProofs proofs;
   ConcurrentReads concurrent_reads;
   WatchService watch;
 };

@@ -136,6 +136,16 @@ tests:
         eval_time: 58m
         exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyMirrorReloads",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p"}', value: 1}]
 
+  - name: a watch has lost an event
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_proxy_cache_lost_events_total{job="gatehouse-proxy",instance="p"}', values: 0+0x10 1+0x10}
+      - {series: 'gatehouse_proxy_cache_lost_events_total{job="gatehouse-proxy",instance="long ago"}', values: 1+0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyWatchLostEvent",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p"}', value: 1}]
+
   - name: a service fails its checks, another one passes them, a third is drained
     interval: 1m
     input_series:

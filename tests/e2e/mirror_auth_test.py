@@ -39,7 +39,6 @@ def outcome(call):
 
 class MirrorAuth:
     KIND = None
-    DEFAULT_READ = 1  # what a default read adds to from_mirror()
 
     @classmethod
     def setUpClass(cls):
@@ -114,13 +113,13 @@ class MirrorAuth:
         revision = self.root.put("/a/3", "new").revision
         answer = proxy.range("/a/3", metadata=alice)
         self.assertEqual((answer.kvs[0].value, answer.revision), (b"new", revision))
-        self.assertEqual(self.from_mirror(), before + 1 + 2 * self.DEFAULT_READ)
+        self.assertEqual(self.from_mirror(), before + 3)
         status, _ = try_post(self.proxy_.port, "/v3/kv/range", {"key": b64("/a/1")})
         self.assertEqual(status, 400)
         headers = ["-H", f"Authorization: {alice[0][1]}"]
         _, status, body, _ = support.curl(*headers, "-d", f'{{"key":"{b64("/a/1")}"}}', self.proxy_.url + "/v3/kv/range")
         self.assertEqual(status, "1.1 200", body)
-        self.assertEqual(self.from_mirror(), before + 1 + 3 * self.DEFAULT_READ)
+        self.assertEqual(self.from_mirror(), before + 4)
 
     def test_thousands_of_reads_cost_a_member_few_calls(self):
         proxy = self.guarded()
@@ -203,7 +202,7 @@ class MirrorAuth:
         revision = self.client(self.cluster.endpoints[0], self.sign_in("root")).put("/a/1", "v").revision
         before = self.from_mirror()
         self.assertEqual(proxy.range("/a/1", metadata=self.sign_in("alice")).revision, revision)
-        self.assertEqual(self.from_mirror(), before + self.DEFAULT_READ)
+        self.assertEqual(self.from_mirror(), before + 1)
 
     def test_watches(self):
         proxy = self.guarded()
@@ -250,7 +249,7 @@ class MirrorAuth:
         self.assertEqual(outcome(lambda: proxy.range("/b/1", serializable=True)), nameless)
         before = self.from_mirror()
         self.assertEqual(outcome(lambda: proxy.range("/a/1", metadata=self.sign_in("alice"))), [b"/a/1"])
-        self.assertEqual(self.from_mirror(), before + self.DEFAULT_READ)
+        self.assertEqual(self.from_mirror(), before + 1)
         self.root.call(AUTH + "AuthDisable", b"")
         self.assertEqual(outcome(lambda: proxy.range("/b/1")), [b"/b/1"])
         self.member.put("/b/2", "v")
@@ -291,8 +290,6 @@ class MirrorAuth:
                 self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
                 return False  # the proxy has yet to dial the member again
             self.assertEqual(value, b"after")
-            if not self.DEFAULT_READ:
-                self.assertEqual(proxy.value("/a/1", serializable=True, metadata=alice), b"after")
             return self.from_mirror() > before
         wait_for(read, "the mirror to be fed again")
 
@@ -329,7 +326,6 @@ class MirrorAuth:
 
 class WithEtcd34(MirrorAuth, Case):
     KIND = cluster.ETCD_34
-    DEFAULT_READ = 0  # the watch of 3.4.23 can lose events
 
 
 @needs_go

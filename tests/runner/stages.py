@@ -107,7 +107,8 @@ LONG = (r"lint/(tidy|clang)|[at]san/cluster|conformance/(cluster-.*grpc|cluster-
 
 # Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the integration stage.
 WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impaired_members|in_place|local_services|mirror_auth|"
-                 r"borrowed_mirrors|option_logs|restore|changes|export|quickstart|wrong_cluster)|cluster/(graceful_stop|integrity|replaced)")
+                 r"mirror_proofs|borrowed_mirrors|option_logs|restore|changes|export|quickstart|wrong_cluster)|"
+                 r"cluster/(graceful_stop|integrity|replaced)")
 # Other scripts may start any of the programs without naming it on their command line.
 PROGRAMS = {"gatehouse-member", "gatehouse-proxy", "gatehousectl"}
 WITHOUT_PROGRAMS = (r"lint/.*|runner/.*|pages|messages|thresholds|compatibility/(differences|recording)|conformance/transcript|"

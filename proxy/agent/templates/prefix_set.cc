@@ -9,6 +9,7 @@
 #include "etcd/client/call.h"
 #include "etcd/client/requests.h"
 #include "etcd/history_metadata.h"
+#include "etcd/range_proof.h"
 #include "etcd/watch_messages.h"
 #include "etcd/watch_progress.h"
 #include "proxy/upstream/account.h"
@@ -23,6 +24,18 @@ constexpr uint64_t kReadTimeoutMs = 5000;
 constexpr size_t kMaxParallelReads = 16;
 // A member ignores progress requests while a watcher is behind, and etcd's grpc-proxy always does.
 constexpr size_t kMaxUnanswered = 10;
+constexpr uint64_t kFirstProofMs = 5000;
+constexpr uint64_t kProofPeriodMs = 150'000;  // each takes up to half as long again
+
+// An event that is still on its way makes a difference too, which costs only a needless list.
+bool agrees(const std::string& prefix, const Input::Values& values, const etcd::Proof& proof) {
+  return std::ssize(values) == proof.count &&
+         std::ranges::all_of(proof.changed, [&](const etcd::KeyValue& pair) {
+           if (!pair.key.starts_with(prefix)) return false;
+           const auto found = values.find(std::string(pair.key.substr(prefix.size())));
+           return found != values.end() && found->second == pair.value;
+         });
+}
 
 bool has_keys(const std::string& prefix, const PrefixSet::Copy& copy) {
   return std::any_of(copy.values.begin(), copy.values.end(), [&](const auto& key) {
@@ -49,6 +62,8 @@ void PrefixSet::list() {
   relist_from_ms_ = upstream_.executor().now_ms() + kRelistMs;
   calls_.clear();
   watch_.reset();
+  proof_.reset();
+  proof_timer_.cancel();
   watched_.clear();
   events_.clear();
   response_.reset();
@@ -98,7 +113,9 @@ Status PrefixSet::on_page(Listing& listing, std::string_view response) {
   });
   if (page.ok() && revision_ == 0) {
     revision_ = listing.pager.revision();
-    cluster_id_ = etcd::parse_header(page->header).cluster_id;
+    const etcd::ResponseHeader header = etcd::parse_header(page->header);
+    cluster_id_ = header.cluster_id;
+    member_id_ = header.member_id;
     max_connection_ = upstream_.last_connection();
   }
   return page.status();
@@ -182,6 +199,53 @@ void PrefixSet::watch() {
   }
   reliable_progress_ = history_.known();
   if (watched_.size() > 1 && !reliable_progress_) ask_version();
+  applied_ = proven_revision_ = proof_revision_ = revision_;
+}
+
+void PrefixSet::schedule_proof(uint64_t min_ms) {
+  proof_timer_.arm(min_ms + upstream_.entropy().next() % (min_ms / 2));
+}
+
+void PrefixSet::prove() {
+  schedule_proof(kProofPeriodMs);
+  const std::optional<upstream::MemberStatus> status = upstream_.status_of(member_id_);
+  const bool quiet = status && status->revision == proof_revision_ && applied_ == proven_revision_;
+  if (watch_ && !quiet) prove_prefix(0, 0, applied_);
+}
+
+// All prefixes are proven at the revision of the first.
+void PrefixSet::prove_prefix(size_t index, int64_t revision, int64_t applied) {
+  if (index == watched_.size()) {
+    proven_revision_ = std::min(revision, applied);
+    proof_revision_ = revision;
+    return;
+  }
+  const std::string& prefix = watched_[index]->first;
+  rpc::CallOptions options;
+  options.max_silence_ms = kReadTimeoutMs;
+  options.max_receive_bytes = client::Pager::kPageBytes;
+  upstream::Target target(
+      upstream_,
+      {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = max_connection_});
+  const std::string request = etcd::encode_proof_query({.range = {prefix, prefix_end(prefix)},
+                                                        .since = proven_revision_,
+                                                        .revision = revision,
+                                                        .values = true});
+  proof_ = rpc::call_unary(
+      target, client::kRange.path, options, request,
+      [this, index, revision, applied](const rpc::CallResult& result, std::string_view response) {
+        const StatusCode code = result.status.code();
+        if (code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded) {
+          return schedule_proof(kFirstProofMs);
+        }
+        const std::optional<etcd::Proof> proof = etcd::parse_proof(response);
+        const auto& [name, copy] = *watched_[index];
+        if (!result.status.ok() || !proof || !agrees(name, copy.values, *proof)) {
+          listed_for_proof_ = true;
+          return list_timer_.arm(0);
+        }
+        prove_prefix(index + 1, revision != 0 ? revision : proof->header.revision, applied);
+      });
 }
 
 void PrefixSet::ask_version() {
@@ -210,6 +274,12 @@ void PrefixSet::on_part(std::string_view bytes, size_t remaining) {
       account->on_refused(response.reason);
     }
     return retry("the watch was cancelled: " + response.reason);
+  }
+  if (response.created && !proof_timer_.armed()) {
+    // A prefix that changes all the time would otherwise be listed every few seconds.
+    const bool soon =
+        !std::exchange(listed_for_proof_, false) && response.header.revision > revision_;
+    schedule_proof(soon ? kFirstProofMs : kProofPeriodMs);
   }
   if (response.is_stream_progress()) return apply_events(response.header.revision);
   received_ = std::max(received_, response.last_revision);
@@ -246,6 +316,7 @@ void PrefixSet::apply_events(int64_t revision) {
   unanswered_ = 0;
   for (Event& event : events_) {
     if (event.revision > revision) continue;
+    applied_ = std::max(applied_, event.revision);
     event.copy->changed = true;
     event.copy->modified = event.revision;
     if (event.value) {

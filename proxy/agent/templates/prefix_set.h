@@ -4,6 +4,9 @@
 // transaction separately, so events wait until a progress notification covers them. If the members
 // cannot provide one, the prefixes are listed again. During an outage the copies do not change.
 //
+// The watch may lose events. Soon after each list, and then every few minutes, the copies are therefore
+// compared with what has changed in the cluster (etcd/range_proof.h). A difference causes another list.
+//
 // Thread: the upstream's loop.
 #pragma once
 
@@ -77,6 +80,9 @@ class PrefixSet final : private rpc::ClientHandler {
   void read(const std::string& request, size_t max_bytes, OnRange done);
   void watch();
   void ask_version();
+  void prove();
+  void prove_prefix(size_t index, int64_t revision, int64_t applied);
+  void schedule_proof(uint64_t min_ms);
   bool add_event(const etcd::EventView& event);
   void synchronize();
   void apply_events(int64_t revision);
@@ -110,6 +116,15 @@ class PrefixSet final : private rpc::ClientHandler {
   bool reliable_progress_ = false;
   size_t unanswered_ = 0;  // progress requests
   uint64_t relist_from_ms_ = 0;
+  uint64_t member_id_ = 0;  // of the listing
+  int64_t applied_ = 0;     // the revision of the last event in the copies, or of the listing
+  // The copies have had every pair up to here. It never passes `applied_`, because a late event can
+  // overwrite a value that a proof has found right.
+  int64_t proven_revision_ = 0;
+  int64_t proof_revision_ = 0;  // the cluster's, at the last proof
+  bool listed_for_proof_ = false;
+  std::unique_ptr<rpc::ClientCall> proof_;
+  env::Timer proof_timer_{upstream_.executor(), [this] { prove(); }};
   env::Timer list_timer_{upstream_.executor(), [this] { list(); }};
   env::Timer sync_timer_{upstream_.executor(), [this] { synchronize(); }};
 };

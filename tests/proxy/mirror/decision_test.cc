@@ -14,7 +14,8 @@ namespace gatehouse::mirror {
 namespace {
 
 std::string describe(const Decision& decision) {
-  const std::vector<std::string> actions{"serve", "authorize", "probe", "hold", "forward "};
+  const std::vector<std::string> actions{"serve", "authorize", "probe",
+                                         "prove", "hold",      "forward "};
   std::string text = actions[static_cast<size_t>(decision.action)];
   if (decision.action == Action::kForward) text += name_of(decision.reason);
   if (decision.revocable) text += ", revocable";
@@ -38,6 +39,9 @@ Fact is(Supply supply) {
 Fact is(Request request) {
   return [=](Facts& f) { f.request = request; };
 }
+Fact is(Check check) {
+  return [=](Facts& f) { f.check = check; };
+}
 Fact is(Permission permission) {
   return [=](Facts& f) { f.permission = permission; };
 }
@@ -47,8 +51,13 @@ TEST(Decide, Table) {
   const Fact outage = is(&Facts::member_answers, false), disputed = is(&Facts::disputed);
   const Fact behind = is(&Facts::behind), older = is(&Facts::older);
   const Fact unconfirmed = is(&Facts::unconfirmed), expired = is(&Facts::expired);
-  const Fact linearizable = is(Request::kLinearizable), watch = is(Request::kWatch);
-  const Fact probed = is(&Facts::probed), large = is(&Facts::worth_probe);
+  const Fact linearizable = [](Facts& f) {
+    f.request = Request::kLinearizable;
+    f.check = Check::kProbe;
+  };
+  const Fact watch = is(Request::kWatch);
+  const Fact by_proof = is(Check::kProveRange);
+  const Fact probed = is(&Facts::probed);
   const Fact guarded = is(Audience::kGuarded), token = is(Permission::kUnchecked);
   const Fact granted = is(Permission::kGranted), waited = is(&Facts::may_wait, false);
   const Fact unproven = is(Contents::kUnproven), unfed = is(Supply::kList);
@@ -58,11 +67,23 @@ TEST(Decide, Table) {
   const std::vector<std::pair<std::vector<Fact>, std::string>> rows{
       {{}, "serve"},
       {{automatic}, "serve"},
-      // Members whose watches lose events.
-      {{is(&Facts::lossy)}, "serve"},
-      {{is(&Facts::lossy), watch}, "probe"},
-      {{is(&Facts::lossy), linearizable}, "forward old"},
-      {{is(&Facts::lossy), linearizable, probed}, "forward old"},
+      // An automatic mirror that is not as good as a member.
+      {{automatic, old_members}, "forward old, revocable"},
+      {{automatic, old_members, outage}, "serve"},
+      {{automatic, is(&Facts::overdue)}, "forward stale, revocable"},
+      {{automatic, is(&Facts::overdue), outage}, "serve"},
+      {{is(&Facts::overdue)}, "serve"},
+      // Proofs.
+      {{linearizable, by_proof}, "prove"},
+      {{linearizable, by_proof, probed}, "prove"},
+      {{linearizable, by_proof, old_members}, "prove"},
+      {{linearizable, by_proof, automatic, old_members}, "prove"},
+      {{linearizable, by_proof, guarded, token}, "prove"},
+      {{linearizable, by_proof, guarded}, "forward unauthorized"},
+      {{linearizable, by_proof, unproven}, "forward stale"},
+      {{linearizable, by_proof, outage}, "forward stale"},
+      {{linearizable, by_proof, is(&Facts::relayed)}, "forward old"},
+      {{linearizable, by_proof, automatic, is(Supply::kBacklog)}, "forward stale"},
       // Contents and audience.
       {{is(Contents::kNone), is(Audience::kUnknown), unfed}, "forward loading"},
       {{is(Contents::kTooLarge), is(Audience::kUnknown), unfed}, "forward large"},
@@ -112,18 +133,17 @@ TEST(Decide, Table) {
       {{linearizable}, "probe"},
       {{linearizable, guarded, token}, "authorize"},
       {{linearizable, waited}, "forward stale"},
-      {{linearizable, old_members}, "forward old"},
       {{linearizable, probed}, "serve"},
       {{linearizable, probed, guarded, granted, expired}, "serve"},
       {{linearizable, probed, behind}, "hold"},
       {{linearizable, probed, unproven}, "hold"},
       {{linearizable, probed, behind, outage}, "forward stale"},
-      {{linearizable, automatic}, "forward linearizable"},
-      {{linearizable, automatic, large}, "probe"},
-      {{linearizable, automatic, is(&Facts::concurrent)}, "probe"},
-      {{linearizable, automatic, is(&Facts::concurrent), guarded, token}, "authorize"},
-      {{linearizable, automatic, large, unproven}, "forward loading"},
-      {{linearizable, automatic, large, probed, behind, is(Supply::kBacklog)}, "forward stale"},
+      {{linearizable, is(Check::kNone)}, "forward linearizable"},
+      {{linearizable, is(Check::kNone), older}, "forward revision"},
+      {{linearizable, automatic}, "probe"},
+      {{linearizable, automatic, guarded, token}, "authorize"},
+      {{linearizable, automatic, unproven}, "forward loading"},
+      {{linearizable, automatic, probed, behind, is(Supply::kBacklog)}, "forward stale"},
       // New watchers.
       {{watch}, "probe"},
       {{watch, guarded, token}, "authorize"},
@@ -147,12 +167,13 @@ TEST(Decide, Properties) {
     Facts f{.condition = {static_cast<Contents>(random() % 6), static_cast<Audience>(random() % 4),
                           static_cast<Supply>(random() % 5)},
             .request = static_cast<Request>(random() % 3),
-            .permission = static_cast<Permission>(random() % 3)};
+            .permission = static_cast<Permission>(random() % 3),
+            .check = static_cast<Check>(random() % 5)};
     if (!f.condition.valid()) continue;
     for (bool* fact :
-         {&f.automatic, &f.borrowed, &f.can_reach, &f.lossy, &f.rested, &f.unconfirmed, &f.expired,
-          &f.member_answers, &f.disputed, &f.requires_leader, &f.older, &f.worth_probe,
-          &f.concurrent, &f.fits, &f.probed, &f.behind, &f.lacks_write, &f.may_wait}) {
+         {&f.automatic, &f.borrowed, &f.can_reach, &f.overdue, &f.rested, &f.unconfirmed,
+          &f.expired, &f.member_answers, &f.disputed, &f.requires_leader, &f.older, &f.fits,
+          &f.probed, &f.behind, &f.lacks_write, &f.may_wait}) {
       *fact = random() % 2 == 0;
     }
     const Decision decision = decide(f);
@@ -162,7 +183,8 @@ TEST(Decide, Properties) {
       ASSERT_GE(f.condition.audience,
                 f.permission == Permission::kGranted ? Audience::kGuarded : Audience::kAnyone);
       ASSERT_TRUE(f.request == Request::kSerializable ||
-                  (f.probed && !f.behind && f.condition.contents == Contents::kProven));
+                  (f.check == Check::kProbe && f.probed && !f.behind &&
+                   f.condition.contents == Contents::kProven));
       ASSERT_FALSE(f.behind && f.member_answers);
     }
     if (decision.action == Action::kHold) {

@@ -79,6 +79,19 @@ TEST_F(Reconnection, ListsNothingIfTheHistoryIdIsTheSame) {
   EXPECT_EQ(member.reads, 1);
 }
 
+TEST_F(Reconnection, FindsARevertedVolumeAlthoughTheHistoryIdIsTheSame) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  rig.network.reset_all(kMember);
+  member.revision = 1;
+  member.put("/k", "reverted");
+  for (int i = 0; i < 200; ++i) {
+    rig.sim.advance(10);
+    ASSERT_EQ(proxy->read("/k", "", /*serializable=*/false).response.kvs(0).value(), "reverted");
+  }
+  EXPECT_GT(client.responses().back().compact_revision(), 0);
+}
+
 TEST_F(Reconnection, KeepsWatchersIfTheContentsAreTheSame) {
   history = {};
   WatchClient client(rig, *proxy);

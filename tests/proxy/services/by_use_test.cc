@@ -209,8 +209,9 @@ TEST_F(ByUse, MembersThatTellNoProgressAreLeftAlone) {
   EXPECT_EQ(dropped("old"), 1);
 }
 
-TEST_F(ByUse, DefaultReadsMakeNoMirrorsOfMembersThatLoseEvents) {
-  for (const auto& [version, key] : {std::pair("3.7.1", "/b/k"), std::pair("3.5.16", "/c/k")}) {
+TEST_F(ByUse, LargeDefaultReadsMakeMirrorsOfAnyRelease) {
+  for (const auto& [version, key] :
+       {std::pair("3.7.1", "/b/k"), std::pair("3.5.16", "/c/k"), std::pair("3.4.23", "/d/k")}) {
     member.version = version;
     rig.sim.advance(proxy->mirrors.options().idle_ms + 5000);
     member.put("/a/k", "v");
@@ -218,7 +219,7 @@ TEST_F(ByUse, DefaultReadsMakeNoMirrorsOfMembersThatLoseEvents) {
     read_much("/a/k");
     for (int i = 0; i < kReads; ++i) proxy->read(key, "", /*serializable=*/false);
     rig.sim.advance(Keeper::kLookMs + 10);
-    EXPECT_EQ(mirrored().size(), member.version == "3.7.1" ? 2U : 1U) << version;
+    EXPECT_EQ(mirrored().size(), member.version == "3.4.23" ? 1U : 2U) << version;
   }
 }
 

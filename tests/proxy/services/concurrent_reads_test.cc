@@ -143,7 +143,7 @@ TEST_F(Crowd, IdenticalReadsShareACallWithoutAMirror) {
   EXPECT_LE(member.reads, 2 * 300);
 }
 
-TEST_F(Crowd, AtADistanceItIsServedOnlyWhileNothingIsWritten) {
+TEST_F(Crowd, AtADistanceItTakesOneRoundTripWhateverIsWritten) {
   attract();
   const Burst quiet = burst(kKeys, "old");
   EXPECT_GE(quiet.from_memory, kKeys / 2);
@@ -159,13 +159,9 @@ TEST_F(Crowd, AtADistanceItIsServedOnlyWhileNothingIsWritten) {
   rig.sim.advance(10);
   for (int i = 0; i < 20; ++i) {
     const Burst busy = burst(kKeys, "old");
-    EXPECT_EQ(busy.from_memory, 0);
+    EXPECT_GE(busy.from_memory, kKeys / 2);
     EXPECT_EQ(busy.round_trips, 1U);
   }
-  writer.cancel();
-  burst(1, "old");
-  rig.sim.advance(ConcurrentReads::kStandstillMs);
-  EXPECT_GE(burst(kKeys, "old").from_memory, kKeys / 2);
 }
 
 TEST_F(Crowd, AMemberDecidesWhatEachClientMayRead) {

@@ -11,9 +11,11 @@
 #include <string>
 #include <vector>
 
+#include "common/codec/crc32c.h"
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
+#include "etcd/range_proof.h"
 #include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
 #include "proxy/mirror/tree.h"
@@ -25,7 +27,7 @@ class FakeMember {
   void add_to(rpc::Server& server) {
     server.add({"etcdserverpb.KV", "Range", rpc::MethodKind::kUnary},
                [this](rpc::ServerCall& call) { return std::make_unique<Read>(call, *this); });
-    // Only the proxy's permission checks, which have no operation in the branch that is taken.
+    // Only the proxy's permission checks and proofs, which have nothing but ranges.
     rpc::add_unary<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
         server, "etcdserverpb.KV", "Txn",
         [this](rpc::ServerCall& call, const etcdserverpb::TxnRequest& request,
@@ -34,6 +36,11 @@ class FakeMember {
           for (const etcdserverpb::RequestOp& operation : request.failure()) {
             const etcdserverpb::RangeRequest& read = operation.request_range();
             GATEHOUSE_RETURN_IF_ERROR(authorize(call.metadata(), {read.key(), read.range_end()}));
+          }
+          if (request.success_size() > max_txn_ops) return etcd::errors::kTooManyOps.status();
+          for (const etcdserverpb::RequestOp& operation : request.success()) {
+            GATEHOUSE_RETURN_IF_ERROR(check(call, operation.request_range()));
+            range(operation.request_range(), *response.add_responses()->mutable_response_range());
           }
           set_header(response.mutable_header());
           return Status();
@@ -65,6 +72,17 @@ class FakeMember {
     tell(mvccpb::Event::PUT, pair);
     return revision;
   }
+
+  int64_t remove(const std::string& key) {
+    pairs_.erase(key);
+    mvccpb::KeyValue tombstone;
+    tombstone.set_key(key);
+    tombstone.set_mod_revision(++revision);
+    tell(mvccpb::Event::DELETE, tombstone);
+    return revision;
+  }
+  // No watcher is ever sent the events of the next revision.
+  void lose_next_event() { lost_revisions_.insert(revision + 1); }
 
   // The end of a progress interval.
   void notify_idle_watchers() {
@@ -103,6 +121,8 @@ class FakeMember {
   rpc::Metadata watch_metadata;  // the initial metadata of new streams
   rpc::Metadata status_metadata;
   int transactions = 0;
+  int max_txn_ops = 128;
+  bool ignores_progress = false;  // as etcd's gRPC proxy
   // Of the responses on streams of forwarded watchers, and on those of mirrors.
   uint64_t watch_delay_ms = 0;
   uint64_t feed_delay_ms = 0;
@@ -111,6 +131,7 @@ class FakeMember {
   size_t payload_bytes = 0;  // of the pairs in all responses and events
   int reads = 0;  // that asked for pairs
   int revisions_asked = 0;
+  int proofs = 0;  // ranges, of which a transaction can have many
   int progress_requests = 0;
   int64_t last_watch_start = 0;
   int64_t pairs_sent = 0;
@@ -125,6 +146,16 @@ class FakeMember {
     return !has_leader_ && rpc::find(call.metadata(), "hasleader") == "true";
   }
 
+  Status check(const rpc::ServerCall& call, const etcdserverpb::RangeRequest& request) const {
+    if (denies) return etcd::errors::kUserEmpty.status();
+    if (lacks_required_leader(call) || (!has_leader_ && !request.serializable())) {
+      return etcd::errors::kNoLeader.status();
+    }
+    GATEHOUSE_RETURN_IF_ERROR(authorize(call.metadata(), {request.key(), request.range_end()}));
+    const bool gone = request.revision() > 0 && request.revision() < compacted;
+    return gone ? etcd::errors::kCompacted.status() : Status();
+  }
+
   class Read final : public rpc::ServerHandler {
    public:
     Read(rpc::ServerCall& call, FakeMember& member) : call_(call), member_(member) {}
@@ -133,18 +164,10 @@ class FakeMember {
       CHECK(rpc::parse_message(bytes, request_).ok());
     }
     void on_half_close() override {
-      if (member_.denies) return call_.finish(etcd::errors::kUserEmpty.status());
-      if (member_.lacks_required_leader(call_) ||
-          (!member_.has_leader_ && !request_.serializable())) {
-        return call_.finish(etcd::errors::kNoLeader.status());
-      }
-      const Status allowed =
-          member_.authorize(call_.metadata(), {request_.key(), request_.range_end()});
+      const Status allowed = member_.check(call_, request_);
       if (!allowed.ok()) return call_.finish(allowed);
-      if (request_.revision() > 0 && request_.revision() < member_.compacted) {
-        return call_.finish(etcd::errors::kCompacted.status());
-      }
-      member_.range(request_, response_);
+      member_.range(request_, response_,
+                    rpc::find(call_.metadata(), etcd::kAskDigestKey).has_value());
       const uint64_t delay_ms =
           member_.read_delay_ms + (request_.serializable() ? 0 : member_.linearizable_delay_ms);
       delay_ms == 0 ? respond() : timer_.arm(delay_ms);
@@ -238,6 +261,7 @@ class FakeMember {
       answer.set_watch_id(-1);
       if (request.has_progress_request()) {
         ++member_.progress_requests;
+        if (member_.ignores_progress) return call_.want_message();
         for (const auto& [id, watcher] : watchers) {
           if (watcher.start > member_.revision) return call_.want_message();
         }
@@ -306,6 +330,7 @@ class FakeMember {
         for (const mvccpb::Event& event : member_.history_) {
           if (event.kv().mod_revision() < watcher.next || watcher.filtered) continue;
           if (!watcher.range().contains(event.kv().key())) continue;
+          if (member_.lost_revisions_.contains(event.kv().mod_revision())) continue;
           *answer.add_events() = event;
           member_.payload_bytes += event.kv().ByteSizeLong();
           watcher.idle = false;
@@ -355,30 +380,39 @@ class FakeMember {
     header->set_raft_term(term);
   }
 
-  void range(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse& response) {
+  void range(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse& response,
+             bool digests = false) {
     set_header(response.mutable_header());
-    ++(request.count_only() ? revisions_asked : reads);
+    ++(request.count_only() ? revisions_asked : request.min_mod_revision() > 0 ? proofs : reads);
+    etcd::RangeDigest digest;
     const mirror::KeyRange range{request.key(), request.range_end()};
-    const bool past =
-        request.revision() > 0 && request.revision() < revision && !request.count_only();
+    const bool past = request.revision() > 0 && request.revision() < revision &&
+                      (digests || !request.count_only());
     std::map<std::string, mvccpb::KeyValue> earlier;
     for (size_t i = 0; past && i < history_.size(); ++i) {
       const mvccpb::KeyValue& pair = history_[i].kv();
-      if (pair.mod_revision() <= request.revision() && range.contains(pair.key()))
-        earlier[pair.key()] = pair;
+      if (pair.mod_revision() > request.revision() || !range.contains(pair.key())) continue;
+      earlier[pair.key()] = pair;
+      if (history_[i].type() == mvccpb::Event::DELETE) earlier.erase(pair.key());
     }
     for (const auto& [key, pair] : past ? earlier : pairs_) {
       if (!range.contains(key)) continue;
       response.set_count(response.count() + 1);
-      if (request.count_only()) continue;
+      if (digests) digest.add(codec::crc32c(pair.SerializeAsString()));
+      if (request.count_only() || pair.mod_revision() < request.min_mod_revision()) continue;
       if (request.limit() == 0 || response.kvs_size() < request.limit()) {
-        *response.add_kvs() = pair;
+        mvccpb::KeyValue& sent = *response.add_kvs() = pair;
+        if (request.keys_only()) sent.clear_value();
         ++pairs_sent;
-        payload_bytes += pair.ByteSizeLong();
+        payload_bytes += sent.ByteSizeLong();
       } else {
         response.set_more(true);
       }
     }
+    if (!digests) return;
+    std::string field;
+    digest.append_to(field);
+    CHECK(response.MergeFromString(field));
   }
 
   void tell(mvccpb::Event::EventType type, const mvccpb::KeyValue& pair) {
@@ -392,6 +426,7 @@ class FakeMember {
   bool has_leader_ = true;
   std::map<std::string, mvccpb::KeyValue> pairs_;
   std::vector<mvccpb::Event> history_;
+  std::set<int64_t> lost_revisions_;
   std::set<Stream*> streams_;
   std::set<Renewals*> renewals_;
 };

@@ -16,15 +16,18 @@ struct Probes : ::testing::Test {
   Probes() {
     member.add_to(rig.host(testing::kMember).server);
     member.put("/k", "old");
+    for (size_t i = 0; i < mirror::kCheapProofKeys; ++i) member.put("/l" + std::to_string(i), "v");
     proxy = std::make_unique<testing::SmallProxy>(rig, mirror::MirrorsOptions{.prefixes = {"/"}});
     rig.sim.advance(10);
     member.revisions_asked = 0;
   }
 
-  // So many reads in one turn.
+  // So many reads in one turn. Each is the first page of a long list, which no proof could confirm.
   void ask(int reads) {
     etcdserverpb::RangeRequest request;
     request.set_key("/k");
+    request.set_range_end("0");
+    request.set_limit(1);
     for (int i = 0; i < reads; ++i) {
       calls.push_back(rpc::call_unary_typed<etcdserverpb::RangeResponse>(
           proxy->target, "/etcdserverpb.KV/Range", {}, request,
@@ -83,9 +86,11 @@ TEST_F(Probes, OnlyReleasesThatLoseNoEventsAreTrusted) {
       proxy =
           std::make_unique<testing::SmallProxy>(rig, mirror::MirrorsOptions{.prefixes = {prefix}});
       rig.sim.advance(10);
-      EXPECT_EQ(proxy->read("/k", "", /*serializable=*/false).response.count(), 1);
-      const auto old = proxy->metrics.forwarded[static_cast<size_t>(mirror::Forwarded::kOld)];
-      EXPECT_EQ(old.value() == 0, trusted);
+      values.clear();
+      ask(1);
+      rig.sim.advance(10);
+      EXPECT_EQ(values, std::vector<std::string>{"old"});
+      EXPECT_EQ(proxy->metrics.cache_hits.value(), trusted ? 1 : 0);
       const int reads = member.reads;
       EXPECT_EQ(proxy->read("/k").response.count(), 1);
       EXPECT_EQ(member.reads, reads) << "a serializable read is still cached";
@@ -97,6 +102,7 @@ TEST_F(Probes, AnOldMemberThatTakesOverTheFeedIsNotAskedForProgress) {
   second.member_id = 2;
   second.version = "3.4.23";
   second.put("/k", "old");
+  for (size_t i = 0; i < mirror::kCheapProofKeys; ++i) second.put("/l" + std::to_string(i), "v");
   second.add_to(rig.host("m2:1").server);
   proxy->upstream.set_endpoints({testing::kMember, "m2:1"});
   rig.sim.advance(3000);
