@@ -18,6 +18,7 @@ struct LifeOptions {
   bool histories = false;  // every seed runs one of system/history_incidents.h
   bool hosts = false;      // every seed runs system/host_incidents.h
   bool watches = false;    // every seed has the clients of system/watch_streams.h
+  bool lies = false;       // every seed has the watches of system/lying_watches.h
   bool neighbors = false;  // every seed has the heavy client of system/neighbors.h
 };
 

@@ -10,6 +10,7 @@
 //   ... --histories                           only incidents about forces, copies and wrong volumes
 //   ... --hosts                               only faults of hosts whose services have keep-if-lost
 //   ... --watches                             only seeds with several watchers per stream
+//   ... --lies                                only seeds in which the members' watches lose events
 //   ... --neighbors                           only seeds in which a heavy client floods a proxy
 //   ... --known-faults NAME                   an expected failure, or `all`: some seed must show it
 //
@@ -51,6 +52,7 @@ struct Arguments {
   bool histories = false;
   bool hosts = false;
   bool watches = false;
+  bool lies = false;
   bool neighbors = false;
   std::string_view known_faults;
 };
@@ -89,6 +91,8 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.hosts = true;
     } else if (flag == "--watches") {
       out.watches = true;
+    } else if (flag == "--lies") {
+      out.lies = true;
     } else if (flag == "--neighbors") {
       out.neighbors = true;
     } else if (value == nullptr) {  // NOLINT(bugprone-branch-clone): the rest need a value
@@ -200,6 +204,7 @@ int run(const Arguments& arguments) {
     options.histories = arguments.histories;
     options.hosts = arguments.hosts;
     options.watches = arguments.watches;
+    options.lies = arguments.lies;
     options.neighbors = arguments.neighbors;
     options.print = arguments.verbose;
     if (arguments.verbose) options.logger = stderr_logger();
@@ -242,12 +247,13 @@ int run(const Arguments& arguments) {
 int main(int argc, char** argv) {
   const std::optional<Arguments> arguments = parse(argc, argv);
   if (!arguments) {
-    std::fprintf(stderr,
-                 "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
-                 "[--twice] [--keep-going] "
-                 "[--raft | --autopilot | --histories | --hosts | --watches | --neighbors | "
-                 "--known-faults NAME]\n",
-                 argv[0]);
+    std::fprintf(
+        stderr,
+        "usage: %s --seed N [--verbose] | --seeds A..B | --minutes M [--seeds A..] "
+        "[--twice] [--keep-going] "
+        "[--raft | --autopilot | --histories | --hosts | --watches | --lies | --neighbors | "
+        "--known-faults NAME]\n",
+        argv[0]);
     return kUsage;
   }
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) std::signal(signal, on_crash);

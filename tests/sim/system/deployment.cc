@@ -5,6 +5,7 @@
 
 #include "etcd/key_value.h"
 #include "tests/sim/system/backup_checks.h"
+#include "tests/sim/system/liar.h"
 #include "tests/sim/system/watch_streams.h"
 
 namespace gatehouse::system_sim {
@@ -291,6 +292,13 @@ void Deployment::compare_members() {
   for (const MemberHost& member : world_.members) {
     if (!member.running() || !history.matches(*member.store().view())) {
       kernel_.fail_safety("the history of " + member.name() + " differs from the cluster's");
+    }
+  }
+  const bool sound = !ever_damaged_ && world_.ledger.epoch() == 0 && world_.strangers.empty() &&
+                     !kernel_.counts().contains(kOmittedEvents);
+  for (const ProxyHost& proxy : world_.proxies) {
+    if (sound && proxy.running() && proxy.metric_sum(kLostEventsMetric) > 0) {
+      kernel_.fail_safety(proxy.name() + " reports a lost event, although none was lost");
     }
   }
   // Clients check their answers against the ledger, so this covers everything that they received.

@@ -67,6 +67,11 @@ class Kernel {
   uint64_t trace_hash() const { return sim::fingerprint(trace_.hash(), turns()); }
   uint64_t turns() const { return scheduler_.switches(); }
 
+  // The members' watches misbehave; see liar.h.
+  enum class Lies : uint8_t { kNone, kLater, kNow };
+  Lies lies() const { return lies_; }
+  void set_lies(Lies lies) { lies_ = lies; }
+
   // Only the first failure is kept.
   void fail_safety(const std::string& what) { fail(false, "safety: " + what); }
   void fail_progress(const std::string& what) { fail(true, "progress: " + what); }
@@ -81,6 +86,7 @@ class Kernel {
   std::map<std::string, uint64_t> counts_;
   env::SeededEntropy entropy_;
   const bool verbose_;
+  Lies lies_ = Lies::kNone;
   sim::Trace trace_;
   Scheduler scheduler_{entropy_, /*now_ms=*/100'000};
   Sockets sockets_{entropy_, scheduler_};

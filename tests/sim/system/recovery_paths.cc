@@ -30,6 +30,7 @@ constexpr std::string_view kPaths[] = {
     "hashes differ; verifying checksums",
     "this member's data is from another history",
     "a source of the mirror was replaced",
+    "a member's watch has lost an event",
     "avoiding an impaired member",
     "moving requests and streams away",
     "a mirror was read from disk",

@@ -12,6 +12,7 @@
 #include "tests/sim/system/history_incidents.h"
 #include "tests/sim/system/host_incidents.h"
 #include "tests/sim/system/known_faults.h"
+#include "tests/sim/system/lying_watches.h"
 #include "tests/sim/system/maintenance.h"
 #include "tests/sim/system/mistakes.h"
 #include "tests/sim/system/neighbors.h"
@@ -479,6 +480,9 @@ sim::Life run_scenario(const sim::LifeOptions& options) {
   Kernel& kernel = world.kernel;
   const bool any = !options.watches && !options.histories && !options.autopilot;
   if (options.neighbors) return run_neighbors(world);
+  if (options.lies || (any && !options.hosts && options.seed % 50 == 11)) {
+    return run_alone(world, lying_watches(kernel));
+  }
   if (options.hosts || (any && options.seed % 25 == 4)) {
     return run_alone(world, AddressIncident{"troubled hosts", troubled_hosts, {.members = 3}});
   }

@@ -19,6 +19,7 @@
 #include "common/loop/resolver.h"
 #include "common/net/listener.h"
 #include "common/net/tcp_dialer.h"
+#include "member/api/watch.h"
 #include "member/auth/password.h"
 #include "member/backend/residency.h"
 #include "member/replica/storage.h"
@@ -27,6 +28,7 @@
 #include "proxy/dns/server.h"
 #include "proxy/upgrade/upgrader.h"
 #include "tests/sim/system/kernel.h"
+#include "tests/sim/system/liar.h"
 #include "tests/sim/system/proxy_host.h"
 #include "tests/sim/system/recovery_paths.h"
 #include "tests/sim/system/storage.h"
@@ -221,6 +223,14 @@ WRAP("_ZN9gatehouse7replica12open_storageERNS_3env10FileSystemERKNS0_14StorageOp
   if (Kernel::current() != nullptr) system_sim::adjust_for_simulation(adjusted);
   backend::simulate_page_cache(page_is_cached);
   return real_open_storage(files, adjusted, logger);
+}
+
+// --- Watches
+
+WRAP("_ZN9gatehouse3api9add_watchERNS_3rpc6ServerERNS0_12WatchServiceE",
+     void, add_watch, rpc::Server& server, api::WatchService& service) {
+  real_add_watch(server, service);
+  system_sim::add_liar(server);
 }
 
 // --- Logs
