@@ -85,7 +85,6 @@ class RaftSide final : private replica::Host, private CorruptionCheck::Host {
   void on_restoring(bool under_way) override {
     history_->on_snapshot();
     node_.cluster_metrics.snapshot_applying.set(under_way);
-    if (!under_way && autopilot_) autopilot_->on_snapshot_installed();
   }
   uint64_t entropy() override { return entropy_.next(); }
   uint64_t unix_ms() override;

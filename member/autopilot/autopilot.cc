@@ -127,15 +127,11 @@ void Autopilot::serve(const std::string& body, transport::PeerPortHooks::Reply r
   autopilotpb::Request request;
   if (!request.ParseFromString(body)) return reply({.status = 400, .body = "malformed request\n"});
   obey(request);
-  const auto respond = [this, list = request.list_members(), knows_pause = request.has_control(),
+  const auto respond = [this, list = request.list_members(),
                         reply =
                             std::make_shared<decltype(reply)>(std::move(reply))](bool confirmed) {
     autopilotpb::Response response;
     *response.mutable_report() = report();
-    // A coordinator that runs Gatehouse 0.1 does nothing while a member defragments.
-    if (!knows_pause && (control_.current().paused() || control_.current().limit_reached())) {
-      response.mutable_report()->set_defragmenting(true);
-    }
     response.set_blank(deps_.replica.pump().core().log().last_index() == 0);
     if (list && deps_.replica.progress().applied >= replay_index_ &&
         deps_.state.cluster.members()->find(self()) != nullptr) {
@@ -169,7 +165,6 @@ autopilotpb::MemberReport Autopilot::report() const {
   out.set_defragmenting(defragmenting_ || backend.defragmenting());
   out.set_since_defragment_ms(defragmented_ms_ ? now_ms - *defragmented_ms_ : UINT64_MAX);
   out.set_defragment_failed(defragment_failed_);
-  out.set_unverified_copy(unverified_copy_);
   *out.mutable_control() = control_.durable();
   out.set_verified(!backend.adopted());
   out.set_damaged(progress.damage.found);
@@ -233,12 +228,7 @@ bool Autopilot::repair_pending() const {
          });
 }
 
-void Autopilot::on_snapshot_installed() {
-  unverified_copy_ = deps_.state.alarms.any(alarm::kCorrupt);
-}
-
 void Autopilot::tick() {
-  if (!deps_.state.alarms.any(alarm::kCorrupt)) unverified_copy_ = false;
   deps_.journal.show(control_.current(), deps_.host.unix_ms(), deps_.replica.progress().standby);
   const uint64_t now_ms = executor_.now_ms();
   std::erase_if(candidates_, [&](const auto& each) { return each.second <= now_ms; });

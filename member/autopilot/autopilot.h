@@ -52,9 +52,6 @@ class Autopilot {
   Autopilot(env::Executor& executor, Deps deps, log::Logger logger);
   ~Autopilot();
 
-  // The database was replaced by the leader's.
-  void on_snapshot_installed();
-
   // Why this member could not be replaced if it left now; or empty.
   std::string rejoin_obstacle() const { return obstacle_to_rejoin(assemble({})); }
 
@@ -120,7 +117,6 @@ class Autopilot {
   std::string waiting_;
   uint64_t waiting_since_ms_ = 0;
 
-  bool unverified_copy_ = false;
   bool raising_ = false;
   bool defragmenting_ = false;
   bool defragment_failed_ = false;

@@ -75,8 +75,7 @@ const MemberState* find_member(const ClusterState& state, uint64_t id) {
 bool is_remembered(const ClusterState& state) {
   return majority_stores(state, state.control) ||
          count_voters(state, [&](const MemberState& each) {
-           return each.report && each.report->has_control() &&
-                  !includes(each.report->control(), state.control);
+           return each.report && !includes(each.report->control(), state.control);
          }) == 0;
 }
 
@@ -109,7 +108,7 @@ Action promote_learner(const ClusterState& state) {
   for (const MemberState& each : state.members) {
     if (each.member.is_learner && is_promotable(each.member.id) && each.member.started() &&
         each.report && each.connected && healthy(state, each) &&
-        (!each.report->has_control() || includes(each.report->control(), state.control))) {
+        includes(each.report->control(), state.control)) {
       return {Kind::kPromote, each.member.id, "it has caught up with the leader"};
     }
   }
@@ -273,8 +272,7 @@ bool majority_has_room(const ClusterState& state) {
 bool stops_writes(const ClusterState& state, const MemberState& each) {
   if (!each.report) return false;
   const MemberReport& report = *each.report;
-  // Gatehouse 0.1, which reports no memory, has no standby either.
-  const bool spared = report.has_control() && (each.member.is_learner || majority_has_room(state));
+  const bool spared = each.member.is_learner || majority_has_room(state);
   if (report.disk_low() || report.standby()) return !spared;
   return reaches(report.database_bytes(), kRoomPercent, report.quota_bytes());
 }
@@ -441,8 +439,7 @@ std::string obstacle_to_rejoin(const ClusterState& state) {
 
 bool majority_stores(const ClusterState& state, const Control& control) {
   return count_voters(state, [&](const MemberState& each) {
-           return each.report && each.report->has_control() &&
-                  includes(each.report->control(), control);
+           return each.report && includes(each.report->control(), control);
          }) > voters(state) / 2;
 }
 

@@ -54,11 +54,9 @@ bool is_second_founding(std::span<const membership::HistoryReport> callers) {
   return std::ranges::any_of(callers, [callers](const membership::HistoryReport& caller) {
     const auto votes = std::ranges::count_if(callers, [&caller](const auto& other) {
       return other.record.history.id == caller.record.history.id &&
-             (caller.voters.empty() || std::ranges::count(caller.voters, other.member_id) > 0);
+             std::ranges::count(caller.voters, other.member_id) > 0;
     });
-    // Release 0.2.0 reports no voters.
-    const int64_t voters = caller.voters.empty() ? 3 : std::ssize(caller.voters);
-    return votes > voters / 2;
+    return votes > std::ssize(caller.voters) / 2;
   });
 }
 

@@ -35,8 +35,6 @@ Electorate assess_voters(const autopilot::ClusterState& state) {
 
 bool runs_on_copy(const autopilot::ClusterState& state, const autopilot::MemberState& member) {
   if (!member.report || member.report->caught_up()) return false;
-  // Gatehouse 0.1 does not report the end of its log.
-  if (!member.report->has_control()) return false;
   for (const autopilot::MemberState& witness : state.members) {
     if (!witness.report) continue;
     for (const autopilotpb::Sighting& seen : witness.report->sightings()) {

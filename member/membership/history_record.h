@@ -62,7 +62,6 @@ struct HistoryReport {
   int64_t keys = 0;
   // The forced histories that this one does not yield to.
   std::vector<uint64_t> continued_beside;
-  // Release 0.2.0 does not report the following.
   std::vector<uint64_t> voters;
   uint64_t term = 0;
   bool has_leader = false;

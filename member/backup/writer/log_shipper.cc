@@ -56,10 +56,7 @@ Status LogShipper::flush() {
   while (!state_.generation.empty() && oldest_pending_ms()) {
     GATEHOUSE_RETURN_IF_ERROR(synchronize(/*flushing=*/true));
   }
-  // Releases that read only the first head can then continue the generation.
-  if (!state_.writer || first_head_.last.index >= state_.shipped.index) return {};
-  GATEHOUSE_RETURN_IF_ERROR(read_head());
-  return state_.writer ? write_head(head_path(state_.generation)) : Status();
+  return {};
 }
 
 Status LogShipper::join_or_start() {

@@ -22,7 +22,6 @@ class PolicyTest : public testing::Test {
     added.hash = StoreHash{7, 0, 1};
     autopilotpb::MemberReport& out = added.report.emplace();
     out.set_working(true);
-    out.mutable_control();
     out.set_applied_index(100);
     out.set_quota_bytes(1000 * kMiB);
     out.set_free_bytes(10'000 * kMiB);

@@ -193,7 +193,6 @@ TEST(SecondFounding, NeedsAClusterAndNotAForgottenMember) {
   EXPECT_FALSE(stops({rival(2, {1, 2, 3, 4, 5}), rival(3, {1, 2, 3, 4, 5})}));
   EXPECT_FALSE(stops({rival(2, {1, 2})}));
   EXPECT_FALSE(stops({rival(2, {})}));
-  EXPECT_TRUE(stops({rival(2, {}), rival(3, {})}));
   membership::HistoryReport led = rival(2, {1, 2});
   led.has_leader = true;  // as it believes after a suspension
   EXPECT_FALSE(stops({led}));

@@ -21,7 +21,7 @@ ClusterState surveyed(std::string_view kinds) {
     each.member.id = state.members.size();
     each.member.is_learner = kind == 'l';
     if (kind == 's' || kind == 'l') continue;
-    each.report.emplace().mutable_control();
+    each.report.emplace();
     each.report->set_copy(kind == 'c');
     each.report->set_last_term(3);
     each.report->set_last_index(10);
