@@ -45,7 +45,7 @@ struct Command {
   int word_count = -1;                         // that many words or a usage error; -1: run() checks
   std::vector<std::string_view> choices = {};  // the only words there are
   Heading heading = Heading::kUtility;         // of the root's commands
-  // Keeps abbreviations of older commands, such as `ch` for `check`, unambiguous.
+  // Keeps etcdctl's abbreviations, such as `ch` for `check`, unambiguous.
   bool full_name_only = false;
   // A further word is an error, where etcdctl ignores it. -1: word_count or run() decides.
   int max_words = -1;

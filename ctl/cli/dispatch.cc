@@ -163,10 +163,6 @@ Found find_command(const Command& root, std::span<const std::string> arguments) 
     if (!at) return found;
     const Command* next = child(*found.path.back(), found.arguments[*at]);
     if (next == nullptr) return found;
-    // In 0.2.0, `import` abbreviated `import-v2`, which requires this flag.
-    const auto is_data_dir = [](const std::string& word) { return word.starts_with("--data-dir"); };
-    if (next->name == "import" && std::ranges::any_of(arguments, is_data_dir))
-      next = child(root, "import-v2");
     found.path.push_back(next);
     found.arguments.erase(found.arguments.begin() + static_cast<ptrdiff_t>(*at));
   }

@@ -86,15 +86,7 @@ std::string explain_tls_error(std::string error, const Credentials& credentials)
   if (credentials.own == nullptr && error.find("remote error: tls: ") != std::string::npos) {
     return error + " (no --cert was given)";
   }
-  // Scripts may match the tool's spelling of the issuer, which is that of `openssl x509 -issuer`.
-  constexpr std::string_view kIssuer = " (issuer ";
-  const size_t at = error.find(kIssuer);
-  if (at == std::string::npos || !error.ends_with(')')) return error;
-  error.pop_back();
-  std::string text = error.substr(0, at) + ": ";
-  for (const char c : error.substr(at + kIssuer.size()))
-    text += c == '=' ? " = " : std::string(1, c);
-  return text;
+  return error;
 }
 
 bool takes_tls(std::string_view endpoint, const Credentials& tls) {

@@ -65,8 +65,7 @@ Exit call_autopilot(Invocation& in, const char* path) {
   Status status = in.client().call(method, {}, &response);
   if (status.code() == StatusCode::kUnimplemented) {
     return {kExitError,
-            "autopilot commands are not supported by etcd or by older releases of Gatehouse; "
-            "set --endpoints to a current Gatehouse member"};
+            "autopilot commands are not supported by etcd; set --endpoints to a Gatehouse member"};
   }
   CTL_RETURN_IF_ERROR(std::move(status));
   return emit(in.out, response,

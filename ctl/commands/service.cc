@@ -290,11 +290,9 @@ Exit wait_for_drain(const Invocation& in, LocalProxy& proxy, const JsonValue& ch
   return wait_for_leftovers(proxy, changed);
 }
 
-// Whether this answer comes from a proxy of 0.5.0 or earlier, or from one whose guard does not fit
-// into a transaction.
+// Whether this answer comes from a proxy whose guard does not fit into a transaction.
 bool cannot_guard(const JsonValue& answer) {
-  return answer["code"].integer() == static_cast<int>(StatusCode::kUnimplemented) ||
-         answer["message"].text() == "unknown parameter min-healthy";
+  return answer["code"].integer() == static_cast<int>(StatusCode::kUnimplemented);
 }
 
 // Counts before and after the drain, and undoes it if too few instances remain.
@@ -416,9 +414,6 @@ Exit run_service_list(Invocation& in) {
     }
   }
   for (const std::string& error : proxy.rejected_declarations()) warn_escaped(error);
-  if (page["left_out"].integer() > 0) {
-    warn_escaped("the list is incomplete; upgrade the proxy to see all services");
-  }
   return emit_service_rows(
       in, page, {"service", "instance", "address", "cluster", "health", "for", "last check"}, rows);
 }

@@ -214,10 +214,7 @@ Exit run_service_hosts(Invocation& in) {
                                           : list_from_proxy(in, proxy, all, page));
   const JsonValue hosts = page["hosts"];
   const std::string warning = page["warning"].text();
-  if (hosts.is_null()) {
-    return {kExitError,
-            warning.empty() ? "the proxy is too old; upgrade it, or pass --endpoints" : warning};
-  }
+  if (hosts.is_null()) return {kExitError, warning};
   warn_escaped(warning);
   std::vector<std::vector<std::string>> rows;
   for (const JsonValue& host : hosts.elements()) {

@@ -32,7 +32,6 @@ Exit DrainGuard::count(bool& listed) {
   std::set<std::string> leaving;
   std::set<std::string> own_names;  // after a change, their records have their former addresses
   for (const JsonValue& instance : guarded_) {
-    if (instance["name"].is_null()) return {kExitError, "the proxy is too old for --min-healthy"};
     if (instance["address"].text().empty()) {
       return {kExitError, "not drained: the proxy does not know this host's address yet"};
     }

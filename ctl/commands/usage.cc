@@ -127,8 +127,8 @@ Exit report_usage(Invocation& in, const Method<Request, Response>& method, Reque
   }();
   const std::string command(in.path.back()->name);
   if (status.code() == StatusCode::kUnimplemented) {
-    return {kExitError, command + " is not supported by etcd or by older releases of Gatehouse; " +
-                            "set --endpoints to a current Gatehouse member"};
+    return {kExitError,
+            command + " is not supported by etcd; set --endpoints to a Gatehouse member"};
   }
   if (status.code() == StatusCode::kPermissionDenied || is_stale_token(status.message())) {
     return {kExitError, status.message() + " (" + command + " needs a --user with the root role)"};

@@ -173,8 +173,7 @@ Command export_command() {
                     kWorkDirFlag,
                     lock_flag()},
           .run = run_export,
-          .word_count = 2,
-          .full_name_only = true};
+          .word_count = 2};
 }
 
 }  // namespace gatehouse::ctl

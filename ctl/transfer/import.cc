@@ -324,8 +324,7 @@ Command import_command() {
            {"work-dir", FlagKind::kString, "",
             "directory for sorting a large file (default: TMPDIR, or /var/tmp)"}},
       .run = run_import,
-      .word_count = 1,
-      .full_name_only = true};
+      .word_count = 1};
 }
 
 }  // namespace gatehouse::ctl

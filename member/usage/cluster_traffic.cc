@@ -14,7 +14,7 @@ constexpr transport::FetchOptions kTrafficFetch = {.timeout_ms = 2000};
 Result<std::string> traffic_in(Result<transport::Fetched> answer) {
   if (!answer.ok()) return answer.status();
   if (answer->status == kNoSuchPeerPath) {
-    return unavailable("it runs etcd or an older Gatehouse, which do not count traffic");
+    return unavailable("it runs etcd, which does not count traffic");
   }
   return std::move(answer->body);
 }

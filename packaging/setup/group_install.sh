@@ -57,7 +57,6 @@ start_group_proxy() {
 install_group() {
   extract gatehouse-proxy group withdrawals ca.crt proxy.crt proxy.key
   command -v gatehouse-proxy >/dev/null || fail "gatehouse-proxy is not in PATH; install its package"
-  gatehouse-proxy --help | grep -q -e --services-group || fail "this gatehouse-proxy is too old for a group's bundle; upgrade its package"
   if on_real_host; then
     getent group gatehouse-proxy >/dev/null || fail "the group gatehouse-proxy does not exist; install the package gatehouse-proxy"
     command -v systemctl >/dev/null || fail "systemctl is not in PATH; install systemd first"

@@ -327,10 +327,8 @@ class Export(backup_support.Case):
         self.assertIn("Changed 1 key", self.load(proxy, text, user, "--dest-prefix=app/copy/", "--yes"))
         self.assertIn('delete  "app/copy/a"', self.load(proxy, text, user, "--yes", "--if-unchanged-since=3", "--prune"))
 
-    def test_older_abbreviations(self):
+    def test_changes_does_not_take_etcdctls_abbreviation(self):
         self.assertEqual(self.tool("ch", "--help"), self.tool("check", "--help"))
-        for words in (["imp"], ["import", "--data-dir=x"]):
-            self.assertEqual(self.tool(*words, "--help"), self.tool("import-v2", "--help"))
 
 
 if __name__ == "__main__":
