@@ -26,12 +26,7 @@ bool is_socket_path(std::string_view host) {
   return host.starts_with('/') || host.starts_with("unix:") || host.find('@') != host.npos;
 }
 
-bool is_label(const JsonValue& value, Numbers numbers) {
-  return value.is_string() || (numbers == Numbers::kAsText && value.is_number());
-}
-
-Status read_record_field(std::string_view name, const JsonValue& value, LiveRecord& record,
-                         Numbers numbers) {
+Status read_record_field(std::string_view name, const JsonValue& value, LiveRecord& record) {
   const auto text = [&](std::string& to) {
     to = value.text();
     return value.is_string() ? Status() : invalid_argument(std::string(name) + " must be a string");
@@ -62,10 +57,10 @@ Status read_record_field(std::string_view name, const JsonValue& value, LiveReco
   // SkyDNS ignores these, so other types are no error.
   if (name == "tags") {
     for (const JsonValue& tag : value.elements()) {
-      if (is_label(tag, numbers)) record.tags.push_back(tag.text());
+      if (tag.is_string()) record.tags.push_back(tag.text());
     }
   }
-  if (name == "meta") record.meta = read_meta(value, numbers);
+  if (name == "meta") record.meta = read_meta(value);
   if (name == "owner") record.owner = value.text();
   if (name == "keep") {
     record.keep_s =
@@ -76,15 +71,15 @@ Status read_record_field(std::string_view name, const JsonValue& value, LiveReco
 
 }  // namespace
 
-std::map<std::string, std::string> read_meta(const JsonValue& object, Numbers numbers) {
+std::map<std::string, std::string> read_meta(const JsonValue& object) {
   std::map<std::string, std::string> meta;
   object.visit_members([&](std::string_view name, const JsonValue& value) {
-    if (is_label(value, numbers)) meta[std::string(name)] = value.text();
+    if (value.is_string()) meta[std::string(name)] = value.text();
   });
   return meta;
 }
 
-Status read_live_record(std::string_view value, LiveRecord& record, Numbers numbers) {
+Status read_live_record(std::string_view value, LiveRecord& record) {
   if (value.size() > LiveRecord::kMaxBytes) {
     return invalid_argument("the record is larger than " +
                             std::to_string(LiveRecord::kMaxBytes / 1024) + " KiB");
@@ -93,7 +88,7 @@ Status read_live_record(std::string_view value, LiveRecord& record, Numbers numb
   Status parsed = JsonValue::visit_object(
       utf8_of_saved_text(value), [&](std::string_view name, const JsonValue& field) {
         if (field.is_null()) return;
-        const Status status = read_record_field(ascii::lower(name), field, record, numbers);
+        const Status status = read_record_field(ascii::lower(name), field, record);
         if (invalid.ok() && !status.ok()) invalid = status;
       });
   if (record.tags.size() > LiveRecord::kMaxTags) {

@@ -41,16 +41,12 @@ struct LiveRecord {
   uint32_t keep_s = 0;  // see proxy/kept/kept_instances.h
 };
 
-// Listings show numbers among tags and metadata. DNS and templates use only strings.
-enum class Numbers : uint8_t { kSkip, kAsText };
-
 // `value` may be as an editor saves a file (saved_text.h). If a field is invalid, the error names
 // it and `record` has the other fields. If the value is not a JSON object or exceeds a limit,
 // `record` has none.
-Status read_live_record(std::string_view value, LiveRecord& record,
-                        Numbers numbers = Numbers::kSkip);
+Status read_live_record(std::string_view value, LiveRecord& record);
 
-// The members of a "meta" object.
-std::map<std::string, std::string> read_meta(const transcode::JsonValue& object, Numbers numbers);
+// The members of a "meta" object that are strings.
+std::map<std::string, std::string> read_meta(const transcode::JsonValue& object);
 
 }  // namespace gatehouse::etcd

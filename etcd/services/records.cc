@@ -33,7 +33,7 @@ ServiceInstance read_instance(const JsonValue& object) {
                            .state = object["state"].text(),
                            .reason = object["reason"].text(),
                            .tags = object["tags"].texts(),
-                           .meta = read_meta(object["meta"], Numbers::kAsText),
+                           .meta = read_meta(object["meta"]),
                            .since = object["since"].text()};
   for (const JsonValue& check : object["checks"].elements()) {
     instance.checks.push_back(
@@ -126,7 +126,7 @@ InstanceId InstanceId::of_path(std::string_view path) {
 
 std::optional<ServiceInstance> parse_live_record(std::string_view value) {
   LiveRecord record;
-  const Status status = read_live_record(value, record, Numbers::kAsText);
+  const Status status = read_live_record(value, record);
   if (record.host.empty()) return std::nullopt;
   return ServiceInstance{
       .address = join_host_port(record.host, record.port),
