@@ -15,22 +15,19 @@ from collections.abc import Iterator
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILT = {"build", ".git", "node_modules"}
 SHIPPED = ("common", "ctl", "dashboards", "etcd", "examples", "member", "packaging", "proxy")
-FORWARDING_TITLE = "# This page has moved\n"
 
 
 def main() -> int:
     pages = {page.relative_to(ROOT): page.read_text(encoding="utf-8") for page in markdown_files()}
     problems = [f"{page}: {problem}" for page, text in pages.items()
-                for problem in [*broken_links(page, text, pages), *links_to_forwarding_pages(page, text, pages),
-                                *missing_programs(text)]]
+                for problem in [*broken_links(page, text, pages), *missing_programs(text)]]
     problems += [f"{page}: {file} is not there" for page, text in pages.items() for file in missing_files(text)]
     known = options()
     problems += [f"{page}: no program has the option --{option}" for page, text in pages.items() if page.parts[0] == "docs"
                  for option in re.findall(r"(?<!`)`--([a-z][a-z0-9-]+)", text) if option not in known]
     index, architecture, testing = (pages[pathlib.Path("docs", name)] for name in ("README.md", "design/architecture.md", "design/testing.md"))
     problems += [f"docs/README.md: {page} is not listed" for page, text in pages.items()
-                 if page.parts[0] == "docs" and page.name != "README.md" and not text.startswith(FORWARDING_TITLE)
-                 and f"({page.relative_to('docs')})" not in index]
+                 if page.parts[0] == "docs" and page.name != "README.md" and f"({page.relative_to('docs')})" not in index]
     problems += [f"docs/design/architecture.md: the map names {place}, which is not there"
                  for place in places(architecture) if not (ROOT / place).exists()]
     problems += [f"docs/design/testing.md: there is no test {name}" for name in unknown_tests(testing)]
@@ -80,7 +77,7 @@ def shipped_links() -> Iterator[tuple[pathlib.Path, str]]:
     """Each file that names a page, with the link relative to docs/. Alerts and dashboards put a variable in place of docs/."""
     files = [file for directory in SHIPPED for file in sorted((ROOT / directory).rglob("*"))
              if file.is_file() and file.suffix not in (".md", ".pyc") and BUILT.isdisjoint(file.relative_to(ROOT).parts)]
-    for file in [*files, ROOT / "tests/lib/released_links"]:
+    for file in files:
         for link in sorted(set(re.findall(r"(?:docs|\})/((?:reference/|design/)?[\w-]+\.md(?:#[\w-]+)?)", file.read_text(encoding="latin-1")))):
             if link not in ("README.md", "CHANGELOG.md"):
                 yield file.relative_to(ROOT), link
@@ -92,13 +89,6 @@ def dead_links_when_installed() -> list[str]:
         subprocess.run(["cmake", f"-DDESTINATION={root}", "-P", ROOT / "packaging/CopyManual.cmake"], check=True)
         pages = {page.relative_to(root): page.read_text(encoding="utf-8") for page in root.rglob("*.md")}
         return [f"installed {page}: {problem}" for page, text in pages.items() for problem in broken_links(page, text, pages, root)]
-
-
-def links_to_forwarding_pages(page: pathlib.Path, text: str, pages: dict[pathlib.Path, str]) -> Iterator[str]:
-    """Those pages exist only for the links that released programs carry."""
-    for link in re.findall(r"\]\(([^):#\s]+\.md)", text):
-        if pages.get(pathlib.Path(os.path.normpath(page.parent / link)), "").startswith(FORWARDING_TITLE):
-            yield f"{link} has moved"
 
 
 def missing_files(text: str) -> Iterator[str]:

@@ -130,7 +130,6 @@ ROWS = {
     "tests/lib/dependencies.sh": "runner/tools",
     "CHANGELOG.md": "compatibility/differences",
     "tests/lib/latest_release": "compatibility/*",
-    "tests/lib/released_links": "pages",
     "tests/lint": "lint/pass_cache",
     "tests/oracle": "conformance/member-grpc-* cluster/mixed",
     "tests/sim": "sim/* test_port_corpus",
