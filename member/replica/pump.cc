@@ -12,12 +12,6 @@ namespace {
 // How long a proposal may take to reach the log by way of the previous leader: the longer of these.
 constexpr uint64_t kForwardingMs = 500;
 constexpr uint64_t kForwardingTicks = 5;
-// A leader without a quorum steps down within two election timeouts.
-constexpr uint64_t kTimeoutsToProveQuorum = 3;
-
-bool is_vote_request(const raft::Message& message) {
-  return message.type == raft::MessageType::kVote || message.type == raft::MessageType::kPreVote;
-}
 
 bool is_conf_change(const raft::Entry& entry) { return entry.type != raft::EntryType::kNormal; }
 
@@ -31,7 +25,7 @@ void add_commit_to_vote_requests(const raft::Log& log, std::vector<raft::Message
   }
 }
 
-// Makes the leader resend the last entry that seems to be shared, so that proves_fork() sees it.
+// Makes the leader resend the last entry that seems to be shared, so that screen() sees a fork.
 void ask_for_overlap(const raft::Log& log, std::vector<raft::Message>& messages) {
   for (raft::Message& message : messages) {
     if (message.type != raft::MessageType::kAppendResponse || !message.reject ||
@@ -81,15 +75,7 @@ void Pump::campaign_if_alone() {
   }
 }
 
-bool Pump::held_alone() const {
-  return !progress_.published && core_->is_sole_voter() &&
-         (participation_.alone == Alone::kHold || vote_limits_.forgotten_term.has_value());
-}
-
-bool Pump::ignored_alone(const raft::Message& message) const {
-  return held_alone() || (participation_.alone != Alone::kLead && core_->is_sole_voter() &&
-                          core_->tracker().find(message.from) == nullptr);
-}
+bool Pump::held_alone() const { return is_held_alone(*core_, participation_, progress_.published); }
 
 void Pump::turn() { executor_.at_turn_end(*this); }
 
@@ -170,81 +156,6 @@ bool Pump::takes_proposals() const {
   return core_->leader() != raft::kNoNode && core_->transfer_target() == raft::kNoNode;
 }
 
-// The commit index of a heartbeat never exceeds what its receiver has acknowledged.
-bool Pump::proves_truncation(const raft::Message& message) const {
-  if (message.type != raft::MessageType::kHeartbeat || message.term < core_->term() ||
-      message.commit <= core_->log().last_index() || !handler_.may_have_lost_entries()) {
-    return false;
-  }
-  // A sole voter has no leader but itself, whatever the members of a former cluster believe.
-  return core_->tracker().find(message.from) != nullptr || !core_->is_sole_voter();
-}
-
-// Raft assumes that committed entries agree. They need not if a majority has lost data.
-bool Pump::proves_fork(const raft::Message& message) const {
-  if (message.type != raft::MessageType::kAppend || message.term < core_->term() ||
-      core_->role() == raft::Role::kLeader || core_->tracker().find(message.from) == nullptr) {
-    return false;
-  }
-  const raft::Log& log = core_->log();
-  const auto contradicts = [&](uint64_t index, uint64_t term) {
-    return index <= log.committed() && term != 0 && log.term(index).value_or(term) != term;
-  };
-  // A reverted majority can use a term number again. Founders each write their own first term.
-  const auto rewrites = [&](const raft::Entry& entry) {
-    return entry.term > 1 && entry.index >= log.first_index() &&
-           log.matches(entry.index, entry.term) &&
-           log.at(entry.index).data.view() != entry.data.view();
-  };
-  return contradicts(message.index, message.log_term) ||
-         std::ranges::any_of(message.entries, [&](const raft::Entry& entry) {
-           return contradicts(entry.index, entry.term) || rewrites(entry);
-         });
-}
-
-bool Pump::below_vote_floor(const raft::Message& message) const {
-  using enum raft::MessageType;
-  if (participation_.mode == Mode::kAbstain) {
-    return is_vote_request(message) || message.type == kVoteResponse ||
-           message.type == kPreVoteResponse || message.type == kTimeoutNow;
-  }
-  if (progress_.published) return false;
-  const std::pair floor(vote_limits_.floor.term, vote_limits_.floor.index);
-  const bool unheard = std::ranges::count(vote_limits_.unheard, message.from) != 0;
-  if (is_vote_request(message))
-    return unheard || std::pair(message.log_term, message.index) < floor;
-  return (message.type == kVoteResponse || message.type == kPreVoteResponse) && !message.reject &&
-         (unheard || std::pair(core_->log().last_term(), core_->log().last_index()) < floor);
-}
-
-bool Pump::in_forgotten_term(const raft::Message& message) const {
-  using enum raft::MessageType;
-  // The core rejects a message of a past term, which deposes its sender.
-  if (!vote_limits_.forgotten_term || progress_.published || message.term < core_->term()) {
-    return false;
-  }
-  if (message.type == kVote || (message.type == kVoteResponse && !message.reject)) {
-    return message.term <= *vote_limits_.forgotten_term;
-  }
-  return (message.type == kAppend || message.type == kHeartbeat || message.type == kSnapshot) &&
-         message.term < *vote_limits_.forgotten_term;
-}
-
-bool Pump::may_be_deposed(const raft::Message& message) {
-  using enum raft::MessageType;
-  if (!vote_limits_.copy || progress_.published || message.term >= vote_limits_.floor.term ||
-      (message.type != kAppend && message.type != kHeartbeat)) {
-    return false;
-  }
-  if (message.term == core_->term() && message.from == core_->leader()) return false;
-  if (message.term > doubted_term_) {
-    doubted_term_ = message.term;
-    doubted_until_ms_ = executor_.now_ms() +
-                        kTimeoutsToProveQuorum * options_.tick_ms * core_->options().election_ticks;
-  }
-  return message.term < doubted_term_ || executor_.now_ms() < doubted_until_ms_;
-}
-
 void Pump::participate(Participation participation) {
   if (progress_.forked) return;
   const bool was_held = held_alone();
@@ -268,6 +179,17 @@ void Pump::report_contradiction() {
   participate({.mode = Mode::kLeave});
 }
 
+Standing Pump::standing() const {
+  const uint64_t now_ms = executor_.now_ms();
+  return {.core = *core_,
+          .participation = participation_,
+          .published = progress_.published,
+          .may_have_lost_entries = handler_.may_have_lost_entries(),
+          .fit_to_lead = !declines_leadership_ && progress_.health(now_ms).ok(),
+          .now_ms = now_ms,
+          .tick_ms = options_.tick_ms};
+}
+
 void Pump::step(raft::Message message) {
   // Peers can connect before start(), when the vote limits are not set yet.
   if (next_tick_ms_ == 0) return;
@@ -276,26 +198,17 @@ void Pump::step(raft::Message message) {
     core_->learn_commit({.index = message.commit, .term = message.reject_hint});
     turn();
   }
-  if (halted_ || progress_.forked || below_vote_floor(message)) return;
-  if (ignored_alone(message)) return;
-  // A snapshot is already on the disk, and installing it frees the old database.
-  if (progress_.standby && message.type != raft::MessageType::kSnapshot) return;
-  if (proves_fork(message)) return report_contradiction();
-  if (proves_truncation(message)) {
-    halted_ = true;
-    return handler_.on_log_truncated(message.commit);
-  }
-  if (in_forgotten_term(message) || may_be_deposed(message)) return;
-  // Only a heartbeat tells an outdated copy from a member that lags. A copy that learned of the
-  // leader before then would publish its client URLs.
-  if (message.type == raft::MessageType::kAppend && !progress_.published &&
-      core_->leader() == raft::kNoNode && core_->log().last_index() != 0 &&
-      std::min(message.index, message.commit) > core_->log().last_index()) {
-    return;
-  }
-  if (message.type == raft::MessageType::kTimeoutNow &&
-      (declines_leadership_ || !progress_.health(executor_.now_ms()).ok())) {
-    return;
+  if (halted_) return;
+  switch (screen(message, standing(), probation_)) {
+    case Screened::kDeliver:
+      break;
+    case Screened::kIgnore:
+      return;
+    case Screened::kForked:
+      return report_contradiction();
+    case Screened::kTruncated:
+      halted_ = true;
+      return handler_.on_log_truncated(message.commit);
   }
   note_transfer(message);
   // The core drops proposals from the start of a transfer until it knows the next leader.

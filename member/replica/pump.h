@@ -26,6 +26,7 @@
 #include "member/replica/participation.h"
 #include "member/replica/progress.h"
 #include "member/replica/reads.h"
+#include "member/replica/screening.h"
 #include "member/wal/writer.h"
 
 namespace gatehouse::replica {
@@ -131,7 +132,6 @@ class Pump final : private env::TurnEndHook {
 
  private:
   using Mode = Participation::Mode;
-  using Alone = Participation::Alone;
   struct Unsent {  // what goes when a write is durable
     uint64_t sequence;
     std::vector<raft::Message> messages;
@@ -155,13 +155,8 @@ class Pump final : private env::TurnEndHook {
   void note_transfer(const raft::Message& message);
   void report_lost_when_due();
   void report_lost();
-  bool proves_truncation(const raft::Message& message) const;
-  bool proves_fork(const raft::Message& message) const;
-  bool below_vote_floor(const raft::Message& message) const;
   bool held_alone() const;
-  bool ignored_alone(const raft::Message& message) const;
-  bool in_forgotten_term(const raft::Message& message) const;
-  bool may_be_deposed(const raft::Message& message);
+  Standing standing() const;
 
   env::Executor& executor_;
   const Options options_;
@@ -178,10 +173,8 @@ class Pump final : private env::TurnEndHook {
   bool declines_leadership_ = false;
   bool prompt_commits_ = false;
   Participation participation_;
-  const VoteLimits& vote_limits_ = participation_.votes;
   bool contradicted_ = false;
-  uint64_t doubted_term_ = 0;  // see VoteLimits::copy
-  uint64_t doubted_until_ms_ = 0;
+  Probation probation_;
   bool halted_ = false;  // see PumpHandler::on_log_truncated()
 
   std::vector<LaneBatch> held_;  // until takes_proposals()
