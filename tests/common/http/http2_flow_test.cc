@@ -155,7 +155,7 @@ TEST(Http2Flow, PausedResponsesDoNotUseUpTheClientsConnectionWindow) {
   pair.run();
   for (const auto& served : pair.requests.served) {
     served->stream->send_head(200, {});
-    served->stream->send_body(std::string(2 * kStreamWindow, 'x'));
+    served->stream->send_body(std::string(size_t{2} * kStreamWindow, 'x'));
   }
   pair.run();
   for (const TestCall& call : calls) EXPECT_EQ(call.body.size(), kStreamWindow);

@@ -40,7 +40,7 @@ struct Sent {
   raft::LogPosition log = {.index = 3, .term = 2};
   uint64_t commit = 2;
   bool reject = false;
-  std::vector<raft::Entry> entries = {};
+  std::vector<raft::Entry> entries;
 
   raft::Message message() const {
     raft::Message message;
