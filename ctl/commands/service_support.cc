@@ -87,9 +87,6 @@ Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answ
                               " requires TLS: pass --cacert, --cert and --key, or set "
                               "ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY"};
     }
-    if (response->status == 404) {
-      return {kExitError, proxy + " is not a gatehouse-proxy of this host: HTTP 404"};
-    }
     return {kExitError, proxy + " is not a gatehouse-proxy of this host: HTTP " +
                             std::to_string(response->status)};
   }
