@@ -8,19 +8,18 @@ namespace {
 
 constexpr uint32_t kDigestField = 1000;  // of a RangeResponse
 
-std::string encode_range_at(const KeyRange& range, int64_t revision) {
+std::string encode_range(const KeyRange& range) {
   std::string request;
   codec::append_bytes_field(request, fields::RangeRequest::kKey, range.key);
   if (!range.point())
     codec::append_bytes_field(request, fields::RangeRequest::kRangeEnd, range.end);
-  codec::append_int64_field(request, fields::RangeRequest::kRevision, revision);
   return request;
 }
 
 }  // namespace
 
 std::string encode_proof_query(const ProofQuery& query) {
-  std::string request = encode_range_at(query.range, query.revision);
+  std::string request = encode_range(query.range);
   codec::append_int64_field(request, fields::RangeRequest::kLimit, query.limit);
   codec::append_bool_field(request, fields::RangeRequest::kKeysOnly, !query.values);
   codec::append_int64_field(request, fields::RangeRequest::kMinModRevision, query.since + 1);
@@ -28,7 +27,8 @@ std::string encode_proof_query(const ProofQuery& query) {
 }
 
 std::string encode_digest_query(const KeyRange& range, int64_t revision) {
-  std::string request = encode_range_at(range, revision);
+  std::string request = encode_range(range);
+  codec::append_int64_field(request, fields::RangeRequest::kRevision, revision);
   codec::append_bool_field(request, fields::RangeRequest::kCountOnly, true);
   return request;
 }

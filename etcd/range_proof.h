@@ -22,8 +22,7 @@ namespace gatehouse::etcd {
 
 struct ProofQuery {
   KeyRange range;
-  int64_t since = 0;     // only later changes are returned
-  int64_t revision = 0;  // 0: the current one
+  int64_t since = 0;  // only later changes are returned
   int64_t limit = 0;
   bool values = false;
 };

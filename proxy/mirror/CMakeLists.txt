@@ -5,8 +5,8 @@ gatehouse_library(proxy_mirror
 
 # Kept true by the members.
 gatehouse_library(proxy_feed
-  SOURCES caller.cc demand.cc disk_copy.cc feed.cc feed_check.cc feed_events.cc feed_progress.cc feed_streams.cc
-          full_check.cc history_check.cc keeper.cc large_response.cc listing.cc loans.cc mirror.cc prover.cc reader.cc
+  SOURCES caller.cc demand.cc digest_check.cc disk_copy.cc feed.cc feed_check.cc feed_events.cc feed_history.cc feed_progress.cc
+          feed_streams.cc full_proof.cc history_check.cc keeper.cc large_response.cc listing.cc loans.cc mirror.cc prover.cc reader.cc
           revision_check.cc revision_question.cc source_query.cc sources.cc verifier.cc watch_group.cc
   DEPS common_debug common_env common_metrics etcd_client etcd_transcode proxy_mirror proxy_upstream
   PRIVATE_DEPS common_codec common_rpc etcd_access proto_etcd)

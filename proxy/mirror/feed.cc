@@ -20,11 +20,6 @@ namespace {
 
 constexpr uint64_t kCallTimeoutMs = 10'000;
 
-bool signed_in(const upstream::Upstream& upstream) {
-  const upstream::Account* const account = upstream.options().account;
-  return account != nullptr && !account->token().empty();
-}
-
 }  // namespace
 
 Feed::Feed(Mirror& mirror, FeedContext& context, size_t max_list_bytes)
@@ -54,6 +49,11 @@ Feed::~Feed() {
   context_.authenticated_check.remove(*this);
   mirror_.set_feed(nullptr);
   wake_->close();
+}
+
+bool Feed::signed_in() const {
+  const upstream::Account* const account = upstream_.options().account;
+  return account != nullptr && !account->token().empty();
 }
 
 void Feed::set(Contents contents) {
@@ -131,7 +131,7 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   learn(etcd::parse_header(header));
   listed_sources_.add_member(mirror_.member_id());
   // The cluster has authentication: the copy must not be served if this listing fails.
-  if (signed_in(upstream_) && copy_ && !copy_->dns_only) copy_.reset();
+  if (signed_in() && copy_ && !copy_->dns_only) copy_.reset();
   if (!copy_ || !mirrors_.serves_dns(mirror_)) {
     stop_serving_from_disk();
   } else if (mirror_.condition().contents == Contents::kSaved) {
@@ -146,7 +146,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   if (!mirror_.automatic() || mirror_.store.revision() != 0) metrics_.reloads.add();
   const size_t count = keys.size();
   // Until the check below says who may read this.
-  if (signed_in(upstream_) || mirror_.borrowed()) mirror_.suspect();
+  if (signed_in() || mirror_.borrowed()) mirror_.suspect();
   max_list_bytes_ = SIZE_MAX;
   proven_history_ = 0;
   const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();
@@ -308,108 +308,6 @@ void Feed::stop() {
   mirrors_.demand.keeper.ring();
 }
 
-// ---- the history
-
-void Feed::on_wake() {
-  if (verifier_ && mirror_.verified() && mirror_.contradicted()) on_lost_event();
-  release_held();
-  if (verifier_) verifier_->verify();
-  ask_progress();
-}
-
-// Without a history ID, the proxy's account could read a restored cluster's keys for watchers that
-// this cluster has not authorized.
-bool Feed::resumes_unproven() const {
-  return mirror_.automatic() && (proven_history_ != 0 || !signed_in(upstream_));
-}
-
-// The watch may have a backlog of events from the history that is in question.
-void Feed::on_unproven() {
-  end_watch();
-  pause_timer_.cancel();
-  resumes_unproven() ? watch() : set(Supply::kList);
-}
-
-void Feed::on_verified() {
-  const uint64_t id = verifier_->sources().history_id();
-  if (id != 0 && id != mirror_.history_id()) {
-    mirror_.set_history_id(id);
-    mirror_.count_changes(1);  // for the disk
-  }
-  if (mirror_.verified()) {
-    proven_history_ = id;
-    if (mirror_.condition().contents == Contents::kMixed) set(Contents::kProven);
-  }
-  if (watch_call_) return;
-  if (mirror_.condition().supply == Supply::kInterrupted) return watch();
-  ask_version();
-  end_check();
-  watch();
-  if (watch_call_) check();
-}
-
-void Feed::reload(bool replaced) {
-  on_unverifiable(replaced, reload_delay_ms(upstream_.entropy(), mirror_.store));
-}
-
-void Feed::on_unverifiable(bool replaced, uint64_t delay_ms) {
-  if (mirror_.automatic() && !replaced) {
-    mirror_.retire(Retired::kHistory);
-    return stop();
-  }
-  end_watch();
-  verifier_.reset();
-  if (replaced) {
-    LOG_WARN(upstream_.logger(),
-             "the cluster's history differs from the mirror's, as after a restore; reloading",
-             {"prefix", mirror_.log_name()}, {"mirror-revision", mirror_.store.revision()},
-             {"delay", std::chrono::milliseconds(delay_ms)});
-    metrics_.histories_lost.add();
-    ++histories_lost_;
-    discard_contents();
-  } else {
-    LOG_INFO(upstream_.logger(), "the mirror's watch cannot be resumed; reloading",
-             {"prefix", mirror_.prefix()}, {"delay", std::chrono::milliseconds(delay_ms)});
-    set(Supply::kList);
-  }
-  pause_timer_.arm(delay_ms);
-}
-
-void Feed::on_lost_event() {
-  const uint64_t delay_ms = reload_delay_ms(upstream_.entropy(), mirror_.store);
-  LOG_ERROR(upstream_.logger(),
-            "a member's watch has lost an event; reloading the mirror and canceling its watchers",
-            {"prefix", mirror_.log_name()}, {"mirror-revision", mirror_.store.revision()},
-            {"delay", std::chrono::milliseconds(delay_ms)});
-  metrics_.lost_events.add();
-  mirrors_.distrust_watches();
-  end_watch();
-  verifier_.reset();
-  if (mirror_.automatic()) {
-    discard_contents();
-  } else {
-    // Members answer its reads, but one stale record is better for DNS than no answer.
-    mirror_.doubt();
-    mirror_.note_quorum(executor_.now_ms());
-    set(Supply::kList);
-  }
-  pause_timer_.arm(delay_ms);
-}
-
-void Feed::discard_contents() {
-  end_check();
-  mirror_.suspect();  // the next list may be made with authentication
-  mirror_.doubt();
-  set(Condition());
-}
-
-// When no list is coming. Otherwise they would wait for ever, or resume in another history.
-void Feed::cancel_unverified_watchers() {
-  if (mirror_.verified() || mirror_.watchers() == 0) return;
-  const std::shared_ptr<const View> view = mirror_.store.view();
-  mirror_.store.reset(view->tree, view->revision, /*new_history=*/true);
-}
-
 // ---- the watch
 
 void Feed::watch() {
@@ -424,7 +322,7 @@ void Feed::watch_as(const Caller& caller) {
   pause_timer_.cancel();
   if (mirror_.condition().supply == Supply::kList) set(Supply::kInterrupted);
   // Authentication was enabled during the pause: what the account may read is not for everybody.
-  if (mirror_.state() == State::kServing && (signed_in(upstream_) || !caller.own)) {
+  if (mirror_.state() == State::kServing && (signed_in() || !caller.own)) {
     mirror_.suspect();
     check_timer_.arm(0);
   }
@@ -592,6 +490,7 @@ void Feed::publish(const FeedResponse& response) {
   metrics_.events_in.add(response.applied);
   mirror_.count_changes(response.applied);
   mirror_.store.publish(last);
+  verifier_->prover().on_published();
   if (confirmed_revision_ != 0 && last >= confirmed_revision_) {
     mirror_.confirm(confirmed_revision_, confirmed_ms_);
     confirmed_revision_ = 0;

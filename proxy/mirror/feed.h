@@ -112,6 +112,7 @@ class Feed final : private rpc::ClientHandler,
   void on_unverifiable(bool replaced, uint64_t delay_ms) override;
   void on_lost_event() override;
   void discard_contents();
+  bool signed_in() const;
   bool resumes_unproven() const;
   void reload(bool replaced);
   void cancel_unverified_watchers();

@@ -36,6 +36,21 @@ Finding judge(const Tree& keys, int64_t revision, const etcd::ProofQuery& query,
   return finding;
 }
 
+std::string part_end(const Tree& keys, const KeyRange& range) {
+  // Before 3.7, etcd reads the values of a part too.
+  constexpr size_t kMaxBytes = size_t{4} << 20;
+  std::string end(range.end);
+  int64_t count = 0;
+  size_t bytes = 0;
+  keys.visit(range, [&](const Entry& entry) {
+    const bool full = count++ == etcd::kMaxDigestKeys || bytes >= kMaxBytes;
+    if (full) end = entry.key();
+    bytes += entry.record().size();
+    return !full;
+  });
+  return end;
+}
+
 Completeness::Mark Completeness::of(const KeyRange& range) const {
   Mark mark = whole_;
   for (const Part& part : parts_) {

@@ -3,10 +3,8 @@
 // events, when a reader's proof has been inconclusive, and every few minutes unless the cluster's
 // revision has stood still.
 //
-// A proof is made at the store's own revision, once that has reached the cluster's revision of the time
-// at which the proof fell due. Without progress notifications, a store may never get there, and is
-// compared with the cluster's current keys. A difference then counts once the watch has stayed silent
-// for kSilenceMs.
+// A proof may have to wait for the watch (full_proof.h). Without progress notifications, the store may
+// never reach its revision. A difference then counts once the watch has stayed silent for kSilenceMs.
 //
 // Thread: the upstream's loop.
 #pragma once
@@ -16,7 +14,7 @@
 
 #include "common/base/unique_function.h"
 #include "proxy/mirror/feed_context.h"
-#include "proxy/mirror/full_check.h"
+#include "proxy/mirror/full_proof.h"
 #include "proxy/mirror/mirror.h"
 
 namespace gatehouse::mirror {
@@ -37,7 +35,9 @@ class Prover {
   // A member that is at this revision has accepted the watch.
   void on_watch_created(int64_t revision);
   // The watch has received something.
-  void on_watch_active();
+  void on_watch_active() { silent_checks_ = 0; }
+  // The store has published it.
+  void on_published();
   // The feed's check has just found the cluster at this revision. Connections up to `max_connection` lead to
   // the mirror's history.
   void on_checked(int64_t revision, uint64_t max_connection);
@@ -45,9 +45,9 @@ class Prover {
  private:
   uint64_t now_ms() const { return context_.upstream.executor().now_ms(); }
   void rest();
-  void prove(int64_t revision, uint64_t max_connection);
+  void await_watch();
   void report();
-  void on_outcome(FullCheck::Outcome outcome, const View& view, int64_t revision);
+  void on_outcome(FullProof::Outcome outcome);
 
   Mirror& mirror_;
   FeedContext& context_;
@@ -55,12 +55,11 @@ class Prover {
   int64_t proven_revision_;
   // The store's revision at that proof. A late event can still spoil a store that was behind.
   int64_t proven_store_revision_;
-  uint64_t attempt_ms_ = 0;      // the earliest time for the next proof
-  int64_t target_revision_ = 0;  // that the proof has to cover; 0 until it is due
-  uint64_t proven_ms_ = 0;       // when the last proof ended
+  uint64_t attempt_ms_ = 0;  // the earliest time for the next proof
+  uint64_t proven_ms_ = 0;   // when the last proof ended
   uint32_t silent_checks_ = 0;
-  std::optional<uint64_t> differs_since_ms_;  // from keys that the watch has yet to deliver
-  std::optional<FullCheck> check_;
+  uint64_t silent_since_ms_ = 0;
+  std::optional<FullProof> proof_;
 };
 
 }  // namespace gatehouse::mirror

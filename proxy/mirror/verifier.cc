@@ -113,17 +113,15 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
 void Verifier::check_digest() {
   std::optional<Caller> caller = context_.mirrors.lister(mirror_, upstream_.executor().now_ms());
   if (!caller) return schedule_comparison();
-  const std::shared_ptr<const View> view = mirror_.store.view();
-  digest_check_.emplace(
-      upstream_, mirror_, *std::move(caller),
-      FullCheck::Question{view, view->revision, /*since=*/std::nullopt, proof_connection_},
-      [this, revision = view->revision](FullCheck::Outcome outcome) {
-        digest_check_.reset();
-        if (outcome == FullCheck::Outcome::kUnanswered) return retry_timer_.arm(kRetryMs);
-        if (outcome != FullCheck::Outcome::kSame) return schedule_comparison();
-        mirror_.store.forget_before(revision);
-        succeed();
-      });
+  digest_check_.emplace(upstream_, mirror_, *std::move(caller), proof_connection_,
+                        [this](DigestCheck::Outcome outcome, int64_t revision) {
+                          digest_check_.reset();
+                          if (outcome == DigestCheck::Outcome::kUnanswered)
+                            return retry_timer_.arm(kRetryMs);
+                          if (outcome != DigestCheck::Outcome::kSame) return schedule_comparison();
+                          mirror_.store.forget_before(revision);
+                          succeed();
+                        });
 }
 
 void Verifier::schedule_comparison() {

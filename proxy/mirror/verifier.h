@@ -22,8 +22,8 @@
 #include <string_view>
 
 #include "common/env/executor.h"
+#include "proxy/mirror/digest_check.h"
 #include "proxy/mirror/feed_context.h"
-#include "proxy/mirror/full_check.h"
 #include "proxy/mirror/history_check.h"
 #include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
@@ -110,7 +110,7 @@ class Verifier final : private Listing::Owner {
   uint64_t proof_doubts_ = 0;
   uint64_t proof_connection_ = 0;
   std::optional<HistoryCheck> check_;
-  std::optional<FullCheck> digest_check_;
+  std::optional<DigestCheck> digest_check_;
   std::optional<Listing> listing_;
   env::Timer retry_timer_;
   env::Timer compare_timer_;

@@ -213,7 +213,7 @@ void PrefixSet::prove() {
   if (watch_ && !quiet) prove_prefix(0, 0, applied_);
 }
 
-// All prefixes are proven at the revision of the first.
+// `revision` is that of the first prefix's proof, and so the earliest.
 void PrefixSet::prove_prefix(size_t index, int64_t revision, int64_t applied) {
   if (index == watched_.size()) {
     proven_revision_ = std::min(revision, applied);
@@ -227,10 +227,8 @@ void PrefixSet::prove_prefix(size_t index, int64_t revision, int64_t applied) {
   upstream::Target target(
       upstream_,
       {.repeat = upstream::Repeat::kUntilAnswered, .own = true, .max_connection = max_connection_});
-  const std::string request = etcd::encode_proof_query({.range = {prefix, prefix_end(prefix)},
-                                                        .since = proven_revision_,
-                                                        .revision = revision,
-                                                        .values = true});
+  const std::string request = etcd::encode_proof_query(
+      {.range = {prefix, prefix_end(prefix)}, .since = proven_revision_, .values = true});
   proof_ = rpc::call_unary(
       target, client::kRange.path, options, request,
       [this, index, revision, applied](const rpc::CallResult& result, std::string_view response) {

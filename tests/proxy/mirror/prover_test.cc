@@ -62,15 +62,20 @@ TEST_F(LostEvent, IsRepairedWithinFiveMinutesOnAnyRelease) {
   }
 }
 
-TEST_F(LostEvent, IsRepairedWithoutProgressNotificationsDespiteFrequentCompactions) {
-  member.version = "3.4.23";
-  start();
-  lose_deletion("/m/a");
-  for (uint64_t ms = 0; ms < kFiveMinutesMs; ms += 2000) {
-    member.compacted = member.put("/elsewhere", "v");
-    rig.sim.advance(2000);
+TEST_F(LostEvent, IsRepairedDespiteConstantCompactionAtTheCurrentRevision) {
+  for (const char* version : {"3.7.1", "3.4.23"}) {
+    SCOPED_TRACE(version);
+    member.version = version;
+    member.put("/m/a", "first");
+    start();
+    lose_deletion("/m/a");
+    for (uint64_t ms = 0; ms < kFiveMinutesMs; ms += 170) {
+      member.compacted = member.put("/elsewhere", "v");
+      rig.sim.advance(170);
+    }
+    EXPECT_EQ(proxy->metrics.lost_events.value(), 1U);
+    EXPECT_EQ(cached_keys(), 1);
   }
-  EXPECT_EQ(cached_keys(), 1);
 }
 
 TEST_F(LostEvent, CancelsTheWatchersAndEndsTheTrustInAllWatches) {
