@@ -49,6 +49,8 @@ struct CallOptions {
   bool wait_for_ready = false;
   // A late cancellation would change the outcome, as for a call that waits for a lock.
   bool cancels_promptly = false;
+  // The stream is permanent and its reader does not pause, so any traffic widens its window.
+  bool permanent = false;
 };
 
 class ClientHandler {

@@ -79,6 +79,7 @@ HttpCall::HttpCall(env::Executor& executor, Owner& owner, const CallOptions& opt
       owner_(&owner),
       handler_(handler),
       accepts_parts_(handler.accepts_parts()),
+      permanent_(options.permanent),
       deadline_ms_(options.deadline_ms),
       max_silence_ms_(options.max_silence_ms),
       cancels_promptly_(options.cancels_promptly),
@@ -307,7 +308,8 @@ void HttpCall::pump(std::string_view bytes) {
     stream_->consumed(credit);
     // Only a burst widens a stream's window. On a slow link, a wide one gains nothing, and its
     // contents occupy the link for seconds after the stream has been canceled.
-    if (window_bytes_ == 0 && !bulk() && progress_ms_ - measured_ms_ > burst_ms(*stream_)) {
+    const bool needs_burst = window_bytes_ == 0 && !bulk() && !permanent_;
+    if (needs_burst && progress_ms_ - measured_ms_ > burst_ms(*stream_)) {
       measured_ms_ = progress_ms_;
       consumed_bytes_ = 0;
     }

@@ -134,6 +134,7 @@ class HttpCall final : public ClientCall,
   bool ended_ = false;    // END_STREAM came
   bool blocked_ = false;  // the caller may be waiting for on_can_send
   const bool accepts_parts_;
+  const bool permanent_;
   bool on_bypass_ = false;
   bool received_ = false;               // a whole message
   bool in_parts_ = false;               // a message is incomplete

@@ -36,6 +36,8 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
     // A member without a leader then ends the stream, and the feeds find another. They could not
     // with borrowed credentials, which may have expired.
     if (caller_.own) options.metadata.emplace_back("hasleader", "true");
+    // Window updates wait behind the clients' uploads, which such a mirror then receives as events.
+    options.permanent = sharing_ == FeedStreams::Sharing::kNone;
     call_ = caller_.open_watch(upstream, {.max_connection = max_connection_}, std::move(options),
                                *this);
   }

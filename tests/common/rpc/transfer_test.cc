@@ -23,9 +23,11 @@ struct Transfer : ::testing::Test {
     channel = rig.subchannel("server:1");
     finish(start("Unary", "warm"));
   }
-  testing::Recorder& start(const std::string& method, const std::string& request) {
+  testing::Recorder& start(const std::string& method, const std::string& request,
+                           bool permanent = false) {
     testing::Recorder& recorder = calls.emplace_back();
-    rig.begin(*channel, recorder, "/test.Echo/" + method, {.max_silence_ms = kSilenceMs});
+    rig.begin(*channel, recorder, "/test.Echo/" + method,
+              {.max_silence_ms = kSilenceMs, .permanent = permanent});
     recorder.call->send(request);
     recorder.call->half_close();
     return recorder;
@@ -90,6 +92,15 @@ TEST_F(Transfer, AStreamOnASlowLinkHasLittleInFlight) {
   list.reading = false;
   rig.sim.advance(500 * kRoundTripMs);
   EXPECT_LT(host.state.listed * 32768 - list.bytes, kMiB);
+}
+
+TEST_F(Transfer, APermanentStreamGetsAWideWindowWithoutABurst) {
+  connect(4 * kSlow);
+  testing::Recorder& list = start("List", "100000 32768", /*permanent=*/true);
+  rig.sim.advance(100 * kRoundTripMs);
+  list.reading = false;
+  rig.sim.advance(500 * kRoundTripMs);
+  EXPECT_GT(host.state.listed * 32768 - list.bytes, kMiB);
 }
 
 TEST_F(Transfer, FillsALongLinkAfterASlowStart) {
