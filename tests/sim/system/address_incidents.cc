@@ -15,17 +15,20 @@ std::string peer_entry(const MemberHost& member) {
   return member.name() + "=" + url_of(member.host(), kPeerPort);
 }
 
-// An unrelated cluster of one member, which in half of the seeds was once restored.
+// An unrelated cluster of one member. It was once restored if it has a `cluster_id`, and otherwise in
+// half of the seeds.
 class OtherCluster {
  public:
   static constexpr HostId kHost = 7;
 
-  explicit OtherCluster(Deployment& deployment)
+  explicit OtherCluster(Deployment& deployment, uint64_t cluster_id = 0)
       : deployment_(deployment),
         world_(deployment.world()),
         member_(world_.other_cluster.emplace_back(world_.kernel, kHost, world_.bucket)) {
     start();
-    if (!world_.kernel.failure() && world_.kernel.one_in(2)) restore();
+    if (!world_.kernel.failure() && (cluster_id != 0 || world_.kernel.one_in(2))) {
+      restore(cluster_id);
+    }
   }
 
   // Lets proxies and members find it, then repairs the deployment and requires them to leave.
@@ -48,7 +51,7 @@ class OtherCluster {
                         [this] { return member_.ready() && member_.history_id() != 0; });
   }
 
-  void restore() {
+  void restore(uint64_t cluster_id) {
     world_.kernel.count("fault/other cluster was once restored");
     membership::HistoryRecord record;
     record.history.id = member_.history_id();
@@ -56,7 +59,8 @@ class OtherCluster {
     record.start_index = 1;
     const std::string backup = save_backup(member_.backend());
     member_.kill();
-    member_.replace_disk(restore_backup(backup, member_.name(), peer_entry(member_), "other", 0));
+    member_.replace_disk(
+        restore_backup(backup, member_.name(), peer_entry(member_), "other", 0, cluster_id));
     const Status written = membership::HistoryFile(member_.disk(), "/data/member").write(record);
     CHECK(written.ok());
     start();
@@ -98,6 +102,18 @@ void reused_address_in_an_outage(Deployment& deployment) {
   for (uint64_t count = world.kernel.between(1, 5); count > 0; --count) {
     world.kernel.sockets().reassign_address(deployment.any_member().host(), OtherCluster::kHost);
   }
+  other.observe_and_finish();
+}
+
+// A copy that was restored in another network with the same flags has the same cluster ID. At most
+// addresses, it would be the cluster's own restore.
+void restored_copy_at_one_address(Deployment& deployment) {
+  World& world = deployment.world();
+  OtherCluster other(deployment, deployment.any_member().cluster_id());
+  deployment.wait(2500);
+  world.promised_from_ms = kNever;
+  for (MemberHost& member : world.members) deployment.kill(member);
+  world.kernel.sockets().reassign_address(deployment.any_member().host(), OtherCluster::kHost);
   other.observe_and_finish();
 }
 
@@ -350,6 +366,9 @@ AddressIncident choose_address_incident(uint64_t number) {
       {"preferred wrong backend",
        preferred_wrong_backend,
        {.lease_ttl_s = 60, .members = 1, .sole_endpoint = "host-1", .proxy_flag = "--threads=4"}},
+      {"restored copy at one address of a shared name",
+       restored_copy_at_one_address,
+       {.lease_ttl_s = 10, .members = 3, .sole_endpoint = kSharedName}},
   };
   return kAll[number % std::size(kAll)];
 }

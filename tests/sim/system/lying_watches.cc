@@ -104,6 +104,8 @@ class Skeptic final : public Client {
           const int64_t revision = serializable ? history.revision() : response.header().revision();
           const bool right = revision >= acknowledged && history.range(prefix, revision) == records;
           if (!right && !may_err) fail_safety("a linearizable read of " + prefix + " is wrong");
+          // A proof must not make the next one overlook a change that the watch has yet to bring.
+          if (!serializable && !may_err && kernel_.one_in(2)) read(prefix, serializable, may_err);
           if (!serializable) return;
           uint64_t& since_ms = phase_->right_since_ms.try_emplace(prefix, kNever).first->second;
           since_ms = right ? std::min(since_ms, now_ms()) : kNever;

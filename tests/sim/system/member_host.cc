@@ -189,6 +189,7 @@ member::Node& MemberHost::node() const {
 }
 
 uint64_t MemberHost::id() const { return node().state().storage.identity.node_id; }
+uint64_t MemberHost::cluster_id() const { return node().state().storage.identity.cluster_id; }
 std::shared_ptr<const membership::Members> MemberHost::members() const {
   return node().state().cluster->members();
 }

@@ -63,6 +63,7 @@ class MemberHost {
 
   // While it is running.
   uint64_t id() const;
+  uint64_t cluster_id() const;
   uint64_t history_id() const;
   const replica::Progress& progress() const;
   const mvcc::Store& store() const;

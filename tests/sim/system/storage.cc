@@ -67,10 +67,11 @@ std::string save_backup(backend::Backend& backend) {
 
 Disk restore_backup(const std::string& backup, const std::string& name,
                     const std::string& initial_cluster, const std::string& token,
-                    int64_t bumped_revision) {
+                    int64_t bumped_revision, uint64_t cluster_id) {
   replica::StorageOptions options;
   options.data_directory = "/data";
   options.name = name;
+  options.joined_cluster = cluster_id;
   options.initial_members =
       membership::initial_members(*membership::parse_initial_cluster(initial_cluster), token);
   adjust_for_simulation(options);
