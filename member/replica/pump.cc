@@ -179,13 +179,14 @@ void Pump::report_contradiction() {
   participate({.mode = Mode::kLeave});
 }
 
-Standing Pump::standing() const {
+Standing Pump::standing(const raft::Message& message) const {
   const uint64_t now_ms = executor_.now_ms();
+  const bool offered = message.type == raft::MessageType::kTimeoutNow;
   return {.core = *core_,
           .participation = participation_,
           .published = progress_.published,
           .may_have_lost_entries = handler_.may_have_lost_entries(),
-          .fit_to_lead = !declines_leadership_ && progress_.health(now_ms).ok(),
+          .fit_to_lead = !offered || (!declines_leadership_ && progress_.health(now_ms).ok()),
           .now_ms = now_ms,
           .tick_ms = options_.tick_ms};
 }
@@ -199,7 +200,7 @@ void Pump::step(raft::Message message) {
     turn();
   }
   if (halted_) return;
-  switch (screen(message, standing(), probation_)) {
+  switch (screen(message, standing(message), probation_)) {
     case Screened::kDeliver:
       break;
     case Screened::kIgnore:

@@ -156,7 +156,7 @@ class Pump final : private env::TurnEndHook {
   void report_lost_when_due();
   void report_lost();
   bool held_alone() const;
-  Standing standing() const;
+  Standing standing(const raft::Message& message) const;
 
   env::Executor& executor_;
   const Options options_;

@@ -20,7 +20,7 @@ struct Standing {
   const Participation& participation;
   bool published = false;              // see Progress
   bool may_have_lost_entries = false;  // see PumpHandler
-  bool fit_to_lead = true;
+  bool fit_to_lead = true;             // needed only for kTimeoutNow
   uint64_t now_ms = 0;
   uint64_t tick_ms = 0;
 };
