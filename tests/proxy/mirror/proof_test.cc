@@ -118,7 +118,7 @@ TEST(Proof, NoLostOrLateEventMakesAnAnswerWrong) {
       const bool whole = random() % 2 == 0;
       const KeyRange range = whole ? etcd::kAllKeys : KeyRange{"b", "e"};
       const Store::Basis basis = store.basis(range);
-      const etcd::ProofQuery query{range, basis.complete_to, 0, 0, /*values=*/random() % 2 == 0};
+      const etcd::ProofQuery query{range, basis.complete_to, 0, /*values=*/random() % 2 == 0};
       const Finding finding = prove(*basis.view, query, cluster, revision);
       ASSERT_TRUE(lossy || !finding.contradicted);
       store.note_complete(*basis.view, whole ? std::nullopt : std::optional(range),

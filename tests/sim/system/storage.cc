@@ -83,6 +83,8 @@ Disk restore_backup(const std::string& backup, const std::string& name,
   raftpb::ConfState voters;
   for (const membership::Member& member : options.initial_members) voters.add_voters(member.id);
   check_ok(storage->log->append_snapshot({options.initial_members.size(), kRestoredTerm, voters}));
+  const raft::HardState state{.term = kRestoredTerm, .commit = options.initial_members.size()};
+  if (cluster_id != 0) check_ok(storage->log->append(&state, {}, /*must_sync=*/true));
 
   storage->backend.reset();
   const std::string path = storage->snap_directory + "/db";
