@@ -4,6 +4,7 @@
 //
 //   gatehouse-sim-planted            all, one after the other
 //   gatehouse-sim-planted NAME       one
+//   gatehouse-sim-planted NAME SEED  one, with only this seed
 //
 // Exit code 1: one was not caught, or something else was.
 #include "tests/sim/planted.h"
@@ -16,9 +17,11 @@
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "tests/sim/life.h"
 #include "tests/sim/system/scenario.h"
 
@@ -42,7 +45,7 @@ constexpr uint64_t kSeedsWithout = 100;
 std::string_view switched_on;
 
 // In a process of its own, since a bug may well end it: true if it was caught.
-bool caught(const Bug& bug, uint64_t seeds) {
+bool caught(const Bug& bug, uint64_t last_seed, uint64_t first_seed = 1) {
   const auto start = std::chrono::steady_clock::now();
   std::fflush(stdout);
   void* const shared = ::mmap(nullptr, sizeof(uint64_t), PROT_READ | PROT_WRITE,
@@ -53,7 +56,7 @@ bool caught(const Bug& bug, uint64_t seeds) {
   if (child == 0) {
     switched_on = bug.name;
     const auto simulate = bug.raft ? live : system_sim::run_scenario;
-    for (uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (uint64_t seed = first_seed; seed <= last_seed; ++seed) {
       // A CHECK that fails is a way to be caught; what it says goes to standard error.
       *at_seed = seed;
       LifeOptions options;
@@ -86,10 +89,12 @@ bool caught(const Bug& bug, uint64_t seeds) {
 }
 
 int main(int argc, char** argv) {
+  const std::optional<uint64_t> seed =
+      argc > 2 ? ascii::parse_integer<uint64_t>(argv[2]) : std::nullopt;
   bool well = true;
   for (const Bug& bug : kBugs) {
     if (argc > 1 && std::string_view(argv[1]) != bug.name) continue;
-    well = caught(bug, kMaxSeeds) && well;
+    well = caught(bug, seed.value_or(kMaxSeeds), seed.value_or(1)) && well;
   }
   for (const bool raft : {true, false}) {
     if (argc == 1) well = !caught({"", "no bug is switched on", "", raft}, kSeedsWithout) && well;

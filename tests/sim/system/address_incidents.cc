@@ -15,21 +15,30 @@ std::string peer_entry(const MemberHost& member) {
   return member.name() + "=" + url_of(member.host(), kPeerPort);
 }
 
-// An unrelated cluster of one member. It was once restored if it has a `cluster_id`, and otherwise in
-// half of the seeds.
+// Another cluster of one member. An unrelated one was once restored in half of the seeds.
 class OtherCluster {
  public:
   static constexpr HostId kHost = 7;
 
-  explicit OtherCluster(Deployment& deployment, uint64_t cluster_id = 0)
+  // A copy has been restored by etcdutl with the deployment's flags, so it has the same cluster ID.
+  // A proxy cannot tell it from a restore of its own cluster.
+  enum class Kind : uint8_t { kUnrelated, kCopy };
+
+  explicit OtherCluster(Deployment& deployment, Kind kind = Kind::kUnrelated)
       : deployment_(deployment),
         world_(deployment.world()),
         member_(world_.other_cluster.emplace_back(world_.kernel, kHost, world_.bucket)) {
     start();
-    if (!world_.kernel.failure() && (cluster_id != 0 || world_.kernel.one_in(2))) {
-      restore(cluster_id);
+    if (world_.kernel.failure()) return;
+    if (kind == Kind::kCopy) {
+      replace_with_restore(deployment.any_member().cluster_id());
+      start();
+    } else if (world_.kernel.one_in(2)) {
+      restore();
     }
   }
+
+  uint64_t member_id() const { return member_.running() ? member_.id() : 0; }
 
   // Lets proxies and members find it, then repairs the deployment and requires them to leave.
   void observe_and_finish() {
@@ -51,16 +60,20 @@ class OtherCluster {
                         [this] { return member_.ready() && member_.history_id() != 0; });
   }
 
-  void restore(uint64_t cluster_id) {
+  void replace_with_restore(uint64_t cluster_id) {
+    const std::string backup = save_backup(member_.backend());
+    member_.kill();
+    member_.replace_disk(
+        restore_backup(backup, member_.name(), peer_entry(member_), "other", 0, cluster_id));
+  }
+
+  void restore() {
     world_.kernel.count("fault/other cluster was once restored");
     membership::HistoryRecord record;
     record.history.id = member_.history_id();
     record.history = record.history.child(etcd::History::Origin::kRestored, /*revision=*/1);
     record.start_index = 1;
-    const std::string backup = save_backup(member_.backend());
-    member_.kill();
-    member_.replace_disk(
-        restore_backup(backup, member_.name(), peer_entry(member_), "other", 0, cluster_id));
+    replace_with_restore(/*cluster_id=*/0);
     const Status written = membership::HistoryFile(member_.disk(), "/data/member").write(record);
     CHECK(written.ok());
     start();
@@ -105,11 +118,10 @@ void reused_address_in_an_outage(Deployment& deployment) {
   other.observe_and_finish();
 }
 
-// A copy that was restored in another network with the same flags has the same cluster ID. At most
-// addresses, it would be the cluster's own restore.
+// At most addresses, the copy would count as the cluster's own restore.
 void restored_copy_at_one_address(Deployment& deployment) {
   World& world = deployment.world();
-  OtherCluster other(deployment, deployment.any_member().cluster_id());
+  OtherCluster other(deployment, OtherCluster::Kind::kCopy);
   deployment.wait(2500);
   world.promised_from_ms = kNever;
   for (MemberHost& member : world.members) deployment.kill(member);
@@ -121,7 +133,7 @@ void remembered_address(Deployment& deployment) {
   World& world = deployment.world();
   Sockets& sockets = world.kernel.sockets();
   MemberHost& member = world.members.front();
-  OtherCluster other(deployment);
+  OtherCluster other(deployment, OtherCluster::Kind::kCopy);
   deployment.wait(2500);  // every loop of every proxy learns the history
   sockets.reassign_address(member.host(), member.host());  // only the lookups fail
   sockets.reset_connections(member.host());
@@ -134,8 +146,9 @@ void remembered_address(Deployment& deployment) {
 
 // What the clients of one proxy have seen together while it changes to another cluster.
 struct Changeover {
-  uint64_t former_cluster_id = 0;
-  bool changed = false;  // a request has been answered by another cluster
+  uint64_t other_member_id = 0;
+  bool answered = false;
+  bool changed = false;  // a request has been answered by the other cluster
 };
 
 // Writes and reads linearizably, in turn.
@@ -166,9 +179,8 @@ class ChangeoverClient final : public Client {
         [this, after_change = changeover_->changed](const Status& status,
                                                     const Response& response) {
           if (!status.ok()) return;
-          const uint64_t cluster_id = response.header().cluster_id();
-          if (changeover_->former_cluster_id == 0) changeover_->former_cluster_id = cluster_id;
-          if (cluster_id != changeover_->former_cluster_id) {
+          changeover_->answered = true;
+          if (response.header().member_id() == changeover_->other_member_id) {
             changeover_->changed = true;
             changed_ms_ = now_ms();
           } else if (after_change) {
@@ -184,13 +196,14 @@ class ChangeoverClient final : public Client {
 };
 
 // The former cluster keeps running, and the loops lose their connections to it one by one.
+template <bool kSignalsEarly>
 void name_moves_to_another_cluster(Deployment& deployment) {
   World& world = deployment.world();
   const OtherCluster other(deployment);
   deployment.dismiss_clients();
   ProxyHost& proxy = world.proxies.front();
   proxy.start();
-  const auto changeover = std::make_shared<Changeover>();
+  const auto changeover = std::make_shared<Changeover>(Changeover{other.member_id()});
   std::vector<Client*> clients;
   for (int i = 0; i < 8; ++i) {
     deployment.add_client(proxy.host(), [&](Session& session) {
@@ -199,16 +212,21 @@ void name_moves_to_another_cluster(Deployment& deployment) {
       return client;
     });
   }
-  deployment.require("an answer", [&] { return changeover->former_cluster_id != 0; });
+  deployment.require("an answer", [&] { return changeover->answered; });
   deployment.wait(world.kernel.between(0, 2000));
   Sockets& sockets = world.kernel.sockets();
   sockets.move_shared_name({OtherCluster::kHost});
   const uint64_t moved_ms = world.kernel.now_ms();
   for (int resets = 0; resets < 100 && !changeover->changed; ++resets) {
     sockets.reset_any_connection(proxy.host(), deployment.any_member().host());
+    if (kSignalsEarly) deployment.signal_proxies();
     deployment.wait(world.kernel.between(0, 200));
   }
-  if (changeover->changed) world.kernel.fail_safety("a proxy changed to an unrelated cluster");
+  if (kSignalsEarly) {
+    deployment.wait(1000);
+  } else if (changeover->changed) {
+    world.kernel.fail_safety("a proxy changed to an unrelated cluster");
+  }
   deployment.signal_proxies();
   for (const MemberHost& member : world.members) sockets.reset_connections(member.host());
   deployment.require("every client to reach the new cluster", [&] {
@@ -238,7 +256,7 @@ void wrong_backend_of_a_load_balancer(Deployment& deployment) {
 void preferred_wrong_backend(Deployment& deployment) {
   World& world = deployment.world();
   Sockets& sockets = world.kernel.sockets();
-  OtherCluster other(deployment);
+  OtherCluster other(deployment, OtherCluster::Kind::kCopy);
   deployment.wait(2500);
   world.promised_from_ms = kNever;
   const HostId address = world.members.front().host();
@@ -348,7 +366,7 @@ AddressIncident choose_address_incident(uint64_t number) {
       {"reused address of one member", reused_address_of_one_member, kThree},
       {"swapped addresses", swapped_addresses, kThree},
       {"name moves to another cluster",
-       name_moves_to_another_cluster,
+       name_moves_to_another_cluster<false>,
        {.members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--threads=4"}},
       {"wrong backend of a load balancer",
        wrong_backend_of_a_load_balancer,
@@ -369,6 +387,9 @@ AddressIncident choose_address_incident(uint64_t number) {
       {"restored copy at one address of a shared name",
        restored_copy_at_one_address,
        {.lease_ttl_s = 10, .members = 3, .sole_endpoint = kSharedName}},
+      {"name moves to another cluster, with early signals",
+       name_moves_to_another_cluster<true>,
+       {.members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--threads=4"}},
   };
   return kAll[number % std::size(kAll)];
 }
