@@ -1,10 +1,9 @@
 #include "etcd/history.h"
 
 #include <algorithm>
-#include <cinttypes>
-#include <cstdio>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/proto_fields.h"
 
 namespace gatehouse::etcd {
@@ -87,12 +86,7 @@ std::optional<History> decode_history(std::string_view bytes) {
   return history;
 }
 
-std::string history_id_text(uint64_t id) {
-  if (id == 0) return "unknown";
-  char text[17];
-  std::snprintf(text, sizeof(text), "%016" PRIx64, id);
-  return text;
-}
+std::string history_id_text(uint64_t id) { return id == 0 ? "unknown" : to_hex(id, 16); }
 
 std::string describe_history(const History& history, uint64_t now_unix_ms) {
   constexpr const char* kOrigins[] = {", adopted", ", founded", ", restored", ", forced"};

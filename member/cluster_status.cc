@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/schema/member_json.h"
 #include "proto/rpc.pb.h"
 
@@ -49,8 +50,8 @@ void ClusterStatus::on_peers(Questions::iterator question, const std::vector<Pee
   const std::unique_ptr<Question> ended = std::move(*question);
   questions_.erase(question);
   for (const PeerStatus& peer : peers) {
-    ended->members.push_back({schema::id_text(peer.member),
-                              peer.response.ok() ? json(*peer.response) : peer.response.status()});
+    ended->members.push_back(
+        {to_hex(peer.member), peer.response.ok() ? json(*peer.response) : peer.response.status()});
     if (peer.response.ok()) ended->members.back().history = etcd::history_of_status(*peer.response);
   }
   ended->done(std::move(ended->members));

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "common/base/hex.h"
 #include "member/raft/core.h"
 #include "member/schema/member_json.h"
 
@@ -17,7 +18,7 @@ void tell_queues(replica::Replica& replica, debug::Part& part) {
   if (!part.item()) return;
   part.add("role", raft::role_name(core.role()))
       .add("term", core.term())
-      .add("leader", schema::id_text(core.leader()))
+      .add("leader", to_hex(core.leader()))
       .add("first_index", log.first_index())
       .add("last_index", log.last_index())
       .add("committed", log.committed())
@@ -37,7 +38,7 @@ void tell_peers(env::Executor& executor, replica::Replica& replica, const Peers&
   const bool leads = core.role() == raft::Role::kLeader;
   for (const auto& peer : peers.views()) {
     if (!part.item()) continue;
-    part.add("peer", schema::id_text(peer.id))
+    part.add("peer", to_hex(peer.id))
         .add("url", peer.url)
         .add("active", peer.active_since.has_value());
     if (peer.active_since) part.add("active_for_ms", executor.now_ms() - *peer.active_since);

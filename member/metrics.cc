@@ -7,18 +7,13 @@
 #include <filesystem>
 #include <system_error>
 
+#include "common/base/hex.h"
 #include "member/options/version.h"
 #include "member/schema/meta.h"
 
 namespace gatehouse::member {
 
 namespace {
-
-std::string hex(uint64_t id) {
-  char text[17];
-  std::snprintf(text, sizeof(text), "%llx", static_cast<unsigned long long>(id));
-  return text;
-}
 
 double descriptor_limit() {
   rlimit limit;
@@ -91,15 +86,16 @@ void Metrics::set_cluster_version(const std::string& version) {
 }
 
 void Metrics::set_known_peers(uint64_t local, const membership::Members& members) const {
-  for (const auto& [id, member] : members.by_id) known_peers_.with({hex(local), hex(id)}).set(1);
-  for (const uint64_t id : members.removed) known_peers_.with({hex(local), hex(id)}).set(0);
+  for (const auto& [id, member] : members.by_id)
+    known_peers_.with({to_hex(local), to_hex(id)}).set(1);
+  for (const uint64_t id : members.removed) known_peers_.with({to_hex(local), to_hex(id)}).set(0);
 }
 
 void Metrics::set_alarm(const alarm::Alarm& alarm, bool on) const {
   const char* type = alarm.type == alarm::kNoSpace ? "NOSPACE"
                      : alarm.type == alarm::kCorrupt ? "CORRUPT"
                                                      : "UNKNOWN";
-  alarms_.with({hex(alarm.member), type}).set(on ? 1 : 0);
+  alarms_.with({to_hex(alarm.member), type}).set(on ? 1 : 0);
 }
 
 void add_server_metrics(metrics::Registry& registry, const replica::Replica& replica,
@@ -163,9 +159,12 @@ void add_server_metrics(metrics::Registry& registry, const replica::Replica& rep
   // The groups are switches for others, which say themselves what they are.
   features.with({"AllAlpha", "ALPHA"}).set(0);
   features.with({"AllBeta", "BETA"}).set(0);
-  registry.gauge_family("etcd_server_id", "Server or member ID in hexadecimal format. 1 for "
-                        "'server_id' label with current ID.", {"server_id"})
-      .with({hex(facts.member_id)})
+  registry
+      .gauge_family("etcd_server_id",
+                    "Server or member ID in hexadecimal format. 1 for "
+                    "'server_id' label with current ID.",
+                    {"server_id"})
+      .with({to_hex(facts.member_id)})
       .set(1);
   registry
       .gauge_family("etcd_server_go_version",

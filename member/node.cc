@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/env/resource_limits.h"
 #include "member/autopilot/startup.h"
 #include "member/options/version.h"
@@ -73,7 +74,7 @@ Status Node::start(const autopilot::Setback& previous) {
   add_metrics();
   GATEHOUSE_RETURN_IF_ERROR(clients_.emplace(node_, raft_, loop_, loops).listen());
   LOG_INFO(logger_, "now serving peer/client/metrics",
-           {"local-member-id", schema::id_text(state_.storage.identity.node_id)},
+           {"local-member-id", to_hex(state_.storage.identity.node_id)},
            {"initial-advertise-peer-urls", url_texts(options_.initial_advertise_peer_urls)},
            {"listen-peer-urls", url_texts(options_.listen_peer_urls)},
            {"advertise-client-urls", url_texts(options_.advertise_client_urls)},
@@ -127,8 +128,8 @@ void Node::on_accepted() {
 void Node::serve_clients() {
   if (draining_) return;
   LOG_INFO(logger_, "published local member to cluster through raft",
-           {"local-member-id", schema::id_text(state_.storage.identity.node_id)},
-           {"cluster-id", schema::id_text(state_.storage.identity.cluster_id)});
+           {"local-member-id", to_hex(state_.storage.identity.node_id)},
+           {"cluster-id", to_hex(state_.storage.identity.cluster_id)});
   LOG_INFO(logger_, "ready to serve client requests");
   for (const Url& url : options_.listen_client_urls) {
     if (url.tls()) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/settings.h"
@@ -185,7 +186,7 @@ void RaftSide::on_agreement(const std::set<uint64_t>& peers) {
   if (autopilot_) return;  // it clears alarms itself, unless it is paused
   for (const alarm::Alarm& each : state_.alarms.list(alarm::kCorrupt)) {
     LOG_INFO(logger_, "all members have the same hash: clearing the CORRUPT alarm",
-             {"member-id", schema::id_text(each.member)});
+             {"member-id", to_hex(each.member)});
     etcdserverpb::AlarmRequest message;
     message.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
     message.set_alarm(etcdserverpb::CORRUPT);

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/backend/history_mark.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/own_database.h"
@@ -268,8 +269,8 @@ Status StateMachine::load_history(uint64_t term_before_force) {
 // Scripts wait for these lines.
 void StateMachine::log_version(const std::string& version, bool from_store) {
   const std::string before = std::exchange(logged_version_, version);
-  const std::string cluster_id = schema::id_text(storage.identity.cluster_id);
-  const std::string member_id = schema::id_text(storage.identity.node_id);
+  const std::string cluster_id = to_hex(storage.identity.cluster_id);
+  const std::string member_id = to_hex(storage.identity.node_id);
   if (from_store) {
     LOG_INFO(logger_, "set cluster version from store", {"cluster-version", version});
   } else if (before.empty()) {

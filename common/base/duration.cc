@@ -5,6 +5,8 @@
 #include <limits>
 #include <optional>
 
+#include "common/base/hex.h"
+
 namespace gatehouse {
 
 namespace {
@@ -31,12 +33,11 @@ constexpr std::array<Unit, 10> kUnits = {{
 
 // As Go's time package quotes what it could not read.
 std::string quoted(std::string_view text) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   std::string result = "\"";
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte < ' ' || byte >= 0x80) {
-      result.append("\\x").append({kHex[byte >> 4], kHex[byte & 15]});
+      result += hex_escape(c);
     } else {
       if (c == '"' || c == '\\') result += '\\';
       result += c;

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 
 namespace gatehouse::codec {
@@ -16,7 +17,6 @@ bool is_plain_ascii(char c, JsonEscaping style) {
 }
 
 void append_ascii_escape(std::string& out, char c, JsonEscaping style) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   constexpr std::string_view kLetters = "\"\\nrtbf";
   const std::string_view lettered = style == JsonEscaping::kGo ? "\"\\\n\r\t\b\f" : "\"\\\n\r\t";
   out += '\\';
@@ -24,9 +24,7 @@ void append_ascii_escape(std::string& out, char c, JsonEscaping style) {
     out += kLetters[index];
     return;
   }
-  out += "u00";
-  out += kHex[static_cast<uint8_t>(c) >> 4];
-  out += kHex[static_cast<uint8_t>(c) & 15];
+  out += 'u' + to_hex(static_cast<uint8_t>(c), 4);
 }
 
 }  // namespace

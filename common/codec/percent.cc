@@ -1,31 +1,28 @@
 #include "common/codec/percent.h"
 
+#include <cctype>
 #include <cstdint>
 
 #include "common/base/ascii.h"
+#include "common/base/hex.h"
 
 namespace gatehouse::codec {
-namespace {
 
-constexpr bool stands_for_itself(char c) { return c >= 0x20 && c <= 0x7E && c != '%'; }
-
-}  // namespace
-
-std::string percent_encode_message(std::string_view message) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
+std::string percent_encode(std::string_view text, std::string_view plain) {
   std::string encoded;
-  encoded.reserve(message.size());
-  for (const char c : message) {
-    if (stands_for_itself(c)) {
+  encoded.reserve(text.size());
+  for (const char c : text) {
+    if (std::isalnum(static_cast<uint8_t>(c)) != 0 || plain.find(c) != std::string_view::npos) {
       encoded += c;
     } else {
-      const uint8_t byte = static_cast<uint8_t>(c);
-      encoded += '%';
-      encoded += kDigits[byte >> 4];
-      encoded += kDigits[byte & 15];
+      encoded += '%' + ascii::upper(to_hex(static_cast<uint8_t>(c), 2));
     }
   }
   return encoded;
+}
+
+std::string percent_encode_message(std::string_view message) {
+  return percent_encode(message, R"( !"#$&'()*+,-./:;<=>?@[\]^_`{|}~)");
 }
 
 std::string percent_decode_message(std::string_view encoded) {

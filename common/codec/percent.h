@@ -1,6 +1,4 @@
-// Percent-encoding of the grpc-message trailer, as gRPC's PROTOCOL-HTTP2 defines it: bytes
-// 0x20-0x7E except '%' stand for themselves, all others are %XX with upper-case digits. Pure; any
-// thread.
+// Percent-encoding, with upper-case digits. Pure; any thread.
 #pragma once
 
 #include <string>
@@ -8,10 +6,15 @@
 
 namespace gatehouse::codec {
 
+// Encodes all bytes except ASCII letters, digits and those in `plain`. By default, these are the
+// unreserved characters of RFC 3986.
+std::string percent_encode(std::string_view text, std::string_view plain = "-._~");
+
+// For the grpc-message trailer, in which all printable ASCII characters but '%' are plain.
 std::string percent_encode_message(std::string_view message);
 
-// Never fails, as the specification asks: a '%' that is not followed by two hex digits is kept as
-// it is.
+// Never fails, as gRPC's specification asks: a '%' that is not followed by two hexadecimal digits is
+// kept as it is.
 std::string percent_decode_message(std::string_view encoded);
 
 }  // namespace gatehouse::codec

@@ -6,6 +6,7 @@
 #include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/duration.h"
+#include "common/base/hex.h"
 #include "common/config/values.h"
 
 namespace gatehouse::config {
@@ -103,10 +104,7 @@ std::string quote(std::string_view text) {
       result += '\\';
       result += c;
     } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-      constexpr std::string_view kHex = "0123456789abcdef";
-      result += "\\x";
-      result += kHex[static_cast<unsigned char>(c) >> 4];
-      result += kHex[static_cast<unsigned char>(c) & 15];
+      result += hex_escape(c);
     } else {
       result += c;
     }

@@ -4,6 +4,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/limit.h"
+#include "common/codec/percent.h"
 #include "common/http/fields.h"
 
 namespace gatehouse::http {
@@ -31,9 +32,8 @@ size_t find_non_ascii(std::string_view bytes, bool line_begun) {
 
 // curl sends UTF-8 in a query as it is, and etcd accepts that. llhttp requires percent-encoding.
 llhttp_errno_t execute_escaped(llhttp_t& parser, unsigned char byte) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  const char escaped[] = {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-  return llhttp_execute(&parser, escaped, sizeof escaped);
+  const std::string escaped = codec::percent_encode(std::string(1, static_cast<char>(byte)));
+  return llhttp_execute(&parser, escaped.data(), escaped.size());
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "common/base/ascii.h"
+#include "common/base/hex.h"
 
 namespace gatehouse::tls {
 namespace {
@@ -55,14 +56,8 @@ void add_ip_address(std::string_view bytes, PeerCertificate& names) {
 }
 
 std::string serial_text(std::string_view bytes) {
-  constexpr char kDigits[] = "0123456789abcdef";
   while (bytes.size() > 1 && bytes[0] == 0) bytes.remove_prefix(1);
-  std::string text;
-  for (const char byte : bytes) {
-    text += kDigits[static_cast<unsigned char>(byte) >> 4];
-    text += kDigits[byte & 15];
-  }
-  return text;
+  return bytes_to_hex(bytes);
 }
 
 std::string canonical_ip(std::string_view text) {

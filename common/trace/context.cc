@@ -4,10 +4,10 @@
 #include <cstddef>
 #include <span>
 
+#include "common/base/hex.h"
+
 namespace gatehouse::trace {
 namespace {
-
-constexpr char kDigits[] = "0123456789abcdef";
 
 // Version, trace id, span id and flags, with a '-' between each two.
 constexpr size_t kTraceIdAt = 3;
@@ -32,13 +32,6 @@ bool read_hex(std::string_view text, std::span<uint8_t> into) {
     into[i] = static_cast<uint8_t>(*high << 4 | *low);
   }
   return true;
-}
-
-void append_hex(std::string& out, std::span<const uint8_t> bytes) {
-  for (const uint8_t byte : bytes) {
-    out += kDigits[byte >> 4];
-    out += kDigits[byte & 15];
-  }
 }
 
 bool is_zero(std::span<const uint8_t> id) {
@@ -70,13 +63,8 @@ std::optional<Context> parse_traceparent(std::string_view header) {
 }
 
 std::string to_traceparent(const Context& context) {
-  std::string header = "00-";
-  header.reserve(kSize);
-  append_hex(header, context.trace_id);
-  header += '-';
-  append_hex(header, context.span_id);
-  header += context.sampled ? "-01" : "-00";
-  return header;
+  return "00-" + bytes_to_hex(context.trace_id) + '-' + bytes_to_hex(context.span_id) +
+         (context.sampled ? "-01" : "-00");
 }
 
 }  // namespace gatehouse::trace

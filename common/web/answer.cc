@@ -58,20 +58,7 @@ std::string clean_path(std::string_view path) {
 
 // What cannot stand in a URL, as %XX. What is escaped already stays as it is.
 std::string escaped(std::string_view path) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : path) {
-    const auto byte = static_cast<uint8_t>(c);
-    if (byte > 0x20 && byte < 0x7f &&
-        std::string_view("\"<>\\^`{|}").find(c) == std::string_view::npos) {
-      out += c;
-    } else {
-      out += '%';
-      out += kDigits[byte >> 4];
-      out += kDigits[byte & 15];
-    }
-  }
-  return out;
+  return codec::percent_encode(path, "!#$%&'()*+,-./:;=?@[]_~");
 }
 
 std::string html_escaped(std::string_view text) {

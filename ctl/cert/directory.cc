@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <random>
 
+#include "common/base/hex.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/whole_file.h"
 #include "ctl/cli/invocation.h"
@@ -121,7 +122,7 @@ Result<Certificate> Directory::create_ca(const std::string& name, int days) {
   if (!key.ok()) return key.status();
   // Distinct subjects let a client trust several clusters.
   const Profile profile{Profile::Use::kAuthority, name,
-                        "Gatehouse " + name + " " + hex(std::random_device()())};
+                        "Gatehouse " + name + " " + to_hex(std::random_device()())};
   const Result<Certificate> made = create(profile, *key, {nullptr, *key}, days);
   if (!made.ok()) return made.status();
   return store(name, {*made}, *key);

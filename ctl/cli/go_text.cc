@@ -5,10 +5,12 @@
 #include <cstdio>
 #include <cwctype>
 
+#include "common/base/ascii.h"
+#include "common/base/hex.h"
+#include "common/base/utf8.h"
+
 namespace gatehouse::ctl {
 namespace {
-
-constexpr char kDigits[] = "0123456789abcdef";
 
 // One character of UTF-8 at the front of `bytes`; 0 bytes when there is none.
 struct Decoded {
@@ -17,40 +19,11 @@ struct Decoded {
 };
 
 Decoded decode(std::string_view bytes) {
-  const auto byte = [&](size_t i) { return static_cast<unsigned char>(bytes[i]); };
-  const unsigned char first = byte(0);
-  if (first < 0x80) return {first, 1};
-  const size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (first < 0xc2 || first > 0xf4 || bytes.size() < size) return {};
-  char32_t rune = first & (0x7f >> size);
-  for (size_t i = 1; i < size; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return {};
-    rune = (rune << 6) | (byte(i) & 0x3f);
-  }
-  constexpr char32_t kLeast[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (rune < kLeast[size] || rune > 0x10ffff || (rune >= 0xd800 && rune < 0xe000)) return {};
+  const size_t size = utf8_character_length(bytes);
+  if (size == 0) return {};
+  char32_t rune = static_cast<unsigned char>(bytes[0]) & (size == 1 ? 0x7f : 0x7f >> size);
+  for (const char c : bytes.substr(1, size - 1)) rune = (rune << 6) | (c & 0x3f);
   return {rune, size};
-}
-
-std::string encode(char32_t rune) {
-  std::string out;
-  const auto tail = [&](int shift) { out += static_cast<char>(0x80 | ((rune >> shift) & 0x3f)); };
-  if (rune < 0x80) {
-    out += static_cast<char>(rune);
-  } else if (rune < 0x800) {
-    out += static_cast<char>(0xc0 | (rune >> 6));
-    tail(0);
-  } else if (rune < 0x10000) {
-    out += static_cast<char>(0xe0 | (rune >> 12));
-    tail(6);
-    tail(0);
-  } else {
-    out += static_cast<char>(0xf0 | (rune >> 18));
-    tail(12);
-    tail(6);
-    tail(0);
-  }
-  return out;
 }
 
 // unicode.IsPrint: letters, marks, numbers, punctuation, symbols, and of spaces the ASCII one.
@@ -64,31 +37,14 @@ bool printable(char32_t rune) {
   return unicode == nullptr || iswprint_l(static_cast<wint_t>(rune), unicode) != 0;
 }
 
-void append_hex(std::string& out, std::string_view mark, char32_t number, int digits) {
-  out += mark;
-  for (int shift = (digits - 1) * 4; shift >= 0; shift -= 4) out += kDigits[(number >> shift) & 15];
-}
-
 constexpr std::string_view kEscapeLetters = "abfnrtv";
 constexpr std::string_view kEscapeBytes = "\a\b\f\n\r\t\v";
-
-int digit_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return 99;
-}
 
 // `count` digits of `base` at `at`, which moves behind them.
 std::optional<uint32_t> read_digits(std::string_view text, size_t& at, size_t count, int base) {
   if (text.size() - at < count) return std::nullopt;
-  uint32_t number = 0;
-  for (size_t i = 0; i < count; ++i, ++at) {
-    const int digit = digit_value(text[at]);
-    if (digit >= base) return std::nullopt;
-    number = number * static_cast<uint32_t>(base) + static_cast<uint32_t>(digit);
-  }
-  return number;
+  at += count;
+  return ascii::parse_integer<uint32_t>(text.substr(at - count, count), base);
 }
 
 // What stands behind a backslash, at `at`, which moves behind it.
@@ -109,7 +65,9 @@ std::optional<std::string> read_escape(std::string_view text, size_t& at) {
   if (c == 'u' || c == 'U') {
     const std::optional<uint32_t> rune = read_digits(text, at, c == 'u' ? 4 : 8, 16);
     if (!rune || *rune > 0x10ffff || (*rune >= 0xd800 && *rune < 0xe000)) return std::nullopt;
-    return encode(*rune);
+    std::string character;
+    append_utf8(character, *rune);
+    return character;
   }
   return std::nullopt;
 }
@@ -122,7 +80,7 @@ std::string go_quote(std::string_view bytes) {
     const Decoded next = decode(bytes);
     const char c = bytes[0];
     if (next.size == 0) {
-      append_hex(out, "\\x", static_cast<unsigned char>(c), 2);
+      out += hex_escape(c);
     } else if (next.rune == '"' || next.rune == '\\') {
       out += '\\';
       out += c;
@@ -132,11 +90,11 @@ std::string go_quote(std::string_view bytes) {
       out += '\\';
       out += kEscapeLetters[i];
     } else if (next.rune < 0x80) {
-      append_hex(out, "\\x", next.rune, 2);
+      out += hex_escape(c);
     } else if (next.rune < 0x10000) {
-      append_hex(out, "\\u", next.rune, 4);
+      out += "\\u" + to_hex(next.rune, 4);
     } else {
-      append_hex(out, "\\U", next.rune, 8);
+      out += "\\U" + to_hex(next.rune, 8);
     }
     bytes.remove_prefix(next.size == 0 ? 1 : next.size);
   }
@@ -162,7 +120,7 @@ std::optional<std::string> go_unquote(std::string_view quoted, size_t& end) {
 
 std::string hex_escapes(std::string_view bytes) {
   std::string out;
-  for (const char c : bytes) append_hex(out, "\\x", static_cast<unsigned char>(c), 2);
+  for (const char c : bytes) out += hex_escape(c);
   return out;
 }
 
@@ -178,17 +136,8 @@ std::string humanize_bytes(uint64_t bytes) {
   return text;
 }
 
-std::string hex(uint64_t number) {
-  char text[20];
-  std::snprintf(text, sizeof text, "%llx", static_cast<unsigned long long>(number));
-  return text;
-}
-std::string hex16(uint64_t number) {
-  const std::string digits = hex(number);
-  return std::string(16 - digits.size(), '0') + digits;
-}
 std::string hex_padded(uint64_t number) {
-  const std::string digits = hex(number);
+  const std::string digits = to_hex(number);
   return std::string(16 - digits.size(), ' ') + digits;
 }
 

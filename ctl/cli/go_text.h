@@ -23,9 +23,7 @@ std::string hex_escapes(std::string_view bytes);
 // "25 kB", "2.1 GB": powers of ten, one decimal below 10.
 std::string humanize_bytes(uint64_t bytes);
 
-// "%x", "%016x", "%16x".
-std::string hex(uint64_t number);
-std::string hex16(uint64_t number);
+// "%16x"
 std::string hex_padded(uint64_t number);
 
 }  // namespace gatehouse::ctl

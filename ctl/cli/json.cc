@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "common/base/hex.h"
 #include "common/codec/base64.h"
 #include "ctl/cli/go_text.h"
 
@@ -49,7 +50,7 @@ JsonWriter& write_value(JsonWriter& json, const Message& message, const FieldDes
       return json.value(reflection.GetInt64(message, &field));
     case FieldDescriptor::CPPTYPE_UINT64: {
       const uint64_t number = reflection.GetUInt64(message, &field);
-      return hex_ids && is_id(field) ? json.value(hex(number)) : json.value(number);
+      return hex_ids && is_id(field) ? json.value(to_hex(number)) : json.value(number);
     }
     default:  // the contract has no floating point
       return json.null();

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdio>
 
+#include "common/base/hex.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/progress.h"
 
@@ -73,7 +74,7 @@ void Output::id_field(std::string_view name, uint64_t id) {
   field(name, hex ? ctl::hex(id) : std::to_string(id));
 }
 void Output::lease_field(std::string_view name, int64_t id) {
-  field(name, hex ? hex16(static_cast<uint64_t>(id)) : std::to_string(id));
+  field(name, hex ? to_hex(static_cast<uint64_t>(id), 16) : std::to_string(id));
 }
 void Output::header_fields(const etcdserverpb::ResponseHeader& header) {
   id_field("ClusterID", header.cluster_id());

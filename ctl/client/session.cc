@@ -1,5 +1,6 @@
 #include "ctl/client/session.h"
 
+#include "common/base/hex.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/kv.h"
@@ -43,7 +44,7 @@ void Session::keep() {
 
 Status Session::stand_in_line(const std::string& name, const std::string& value) {
   prefix_ = name + "/";
-  key_ = prefix_ + hex(static_cast<uint64_t>(lease_));
+  key_ = prefix_ + to_hex(static_cast<uint64_t>(lease_));
   pb::TxnRequest txn;
   pb::Compare& compare = *txn.add_compare();
   compare.set_key(key_);

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/json_writer.h"
 #include "ctl/cli/invocation.h"
 #include "etcd/usage/report.h"
@@ -28,12 +29,13 @@ void print_autopilot(Output& out, const AutopilotStatus& status) {
   if (!status.waiting().empty()) out.line("Waiting: " + status.waiting());
   out.line("Recent replacements: " + std::to_string(status.replacements_size()));
   for (const auto& each : status.replacements()) {
-    out.line("  " + usage::printable(each.member()) + ", formerly " + hex(each.former_id()) + ", " +
-             age_text(each.unix_ms()));
+    out.line("  " + usage::printable(each.member()) + ", formerly " + to_hex(each.former_id()) +
+             ", " + age_text(each.unix_ms()));
   }
   out.line("Members:");
   for (const auto& each : status.members()) {
-    out.line("  " + usage::printable(each.name()) + " (" + hex(each.id()) + "): " + each.state());
+    out.line("  " + usage::printable(each.name()) + " (" + to_hex(each.id()) +
+             "): " + each.state());
   }
 }
 
@@ -43,12 +45,12 @@ std::string autopilot_json(const AutopilotStatus& status) {
   json.field("limit_reached", status.limit_reached()).field("waiting", status.waiting());
   json.key("replacements").begin_array();
   for (const auto& each : status.replacements()) {
-    json.begin_object().field("member", each.member()).field("former_id", hex(each.former_id()));
+    json.begin_object().field("member", each.member()).field("former_id", to_hex(each.former_id()));
     json.field("unix_ms", each.unix_ms()).end_object();
   }
   json.end_array().key("members").begin_array();
   for (const auto& each : status.members()) {
-    json.begin_object().field("name", each.name()).field("id", hex(each.id()));
+    json.begin_object().field("name", each.name()).field("id", to_hex(each.id()));
     json.field("state", each.state()).end_object();
   }
   return json.end_array().end_object().take();

@@ -5,6 +5,7 @@
 #include <mutex>
 
 #include "common/base/duration.h"
+#include "common/base/hex.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/client/member_list.h"
@@ -39,7 +40,7 @@ std::vector<std::string> status_row(const EndpointStatus& item) {
       status.dbsize() > 0 ? 100 - status.dbsizeinuse() * 100 / status.dbsize() : 0;
   std::vector<std::string> errors(status.errors().begin(), status.errors().end());
   return {item.endpoint,
-          hex(status.header().member_id()),
+          to_hex(status.header().member_id()),
           status.version(),
           status.storageversion(),
           bytes(status.dbsize()),

@@ -1,3 +1,4 @@
+#include "common/base/hex.h"
 #include "common/codec/base64.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
@@ -18,7 +19,7 @@ Exit lease_argument(const std::string& word, int64_t& id) {
   return bad_arguments("bad lease ID arg (" + status.message() + "), expecting ID in Hex");
 }
 
-std::string hex_id(int64_t id) { return hex16(static_cast<uint64_t>(id)); }
+std::string lease_id_text(int64_t id) { return to_hex(static_cast<uint64_t>(id), 16); }
 
 // Go's lease responses have the header's fields among their own, and only those reach protobuf.
 JsonWriter& begin_with_header(JsonWriter& json, const pb::ResponseHeader& header) {
@@ -30,7 +31,7 @@ Exit print_keep_alive(Output& out, const pb::LeaseKeepAliveResponse& response) {
   return emit(out, response.header(),
               {.simple =
                    [&](Output&) {
-                     out.line("lease " + hex_id(response.id()) + " keepalived with TTL(" +
+                     out.line("lease " + lease_id_text(response.id()) + " keepalived with TTL(" +
                               std::to_string(response.ttl()) + ")");
                    },
                .fields =
@@ -81,7 +82,7 @@ Exit run_lease_grant(Invocation& in) {
   return emit(in.out, response.header(),
               {.simple =
                    [&](Output& out) {
-                     out.line("lease " + hex_id(response.id()) + " granted with TTL(" +
+                     out.line("lease " + lease_id_text(response.id()) + " granted with TTL(" +
                               std::to_string(response.ttl()) + "s)");
                    },
                .fields =
@@ -110,7 +111,7 @@ Exit run_lease_revoke(Invocation& in) {
   const Status status = in.client().call(rpc::kLeaseRevoke, request, &response);
   if (!status.ok()) return {kExitError, "failed to revoke lease (" + status.message() + ")"};
   return emit(in.out, response,
-              {.simple = [&](Output& out) { out.line("lease " + hex_id(id) + " revoked"); },
+              {.simple = [&](Output& out) { out.line("lease " + lease_id_text(id) + " revoked"); },
                .fields = [&](Output& out) { out.header_fields(response.header()); }});
 }
 
@@ -130,7 +131,7 @@ Exit run_lease_timetolive(Invocation& in) {
   return emit(in.out, response.header(),
               {.simple =
                    [&](Output& out) {
-                     std::string text = "lease " + hex_id(response.id());
+                     std::string text = "lease " + lease_id_text(response.id());
                      if (expired) return out.line(text + " already expired");
                      text += " granted with TTL(" + std::to_string(response.grantedttl()) +
                              "s), remaining(" + std::to_string(response.ttl()) + "s)";
@@ -158,7 +159,7 @@ Exit run_lease_list(Invocation& in) {
                    [&](Output& out) {
                      out.line("found " + std::to_string(response.leases_size()) + " leases");
                      for (const pb::LeaseStatus& lease : response.leases()) {
-                       out.line(hex_id(lease.id()));
+                       out.line(lease_id_text(lease.id()));
                      }
                    },
                .fields =
@@ -196,7 +197,7 @@ Exit run_lease_keep_alive(Invocation& in) {
     if (once) return {};
     in.out.flush();
   }
-  in.out.line("lease " + hex_id(id) + " expired or revoked.");
+  in.out.line("lease " + lease_id_text(id) + " expired or revoked.");
   return {};
 }
 

@@ -2,6 +2,7 @@
 #include <cstdio>
 
 #include "common/base/duration.h"
+#include "common/base/hex.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/progress.h"
@@ -136,9 +137,10 @@ Exit run_move_leader(Invocation& in) {
     if (status.leader() != member) continue;
     pb::MoveLeaderResponse response;
     CTL_RETURN_IF_ERROR((*client)->call(rpc::kMoveLeader, request, &response));
-    return emit(in.out, response, {.simple = [&](Output& out) {
-                  out.line("Leadership transferred from " + hex(member) + " to " + hex(target));
-                }});
+    return emit(
+        in.out, response, {.simple = [&](Output& out) {
+          out.line("Leadership transferred from " + to_hex(member) + " to " + to_hex(target));
+        }});
   }
   return bad_arguments("no leader endpoint given at " + brackets(in.client().options().endpoints));
 }

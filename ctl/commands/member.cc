@@ -1,3 +1,4 @@
+#include "common/base/hex.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/member_list.h"
 #include "ctl/client/rpc.h"
@@ -44,7 +45,7 @@ std::string joined(const google::protobuf::RepeatedPtrField<std::string>& texts)
 }
 
 std::vector<std::string> member_row(const pb::Member& member) {
-  return {hex(member.id()),
+  return {to_hex(member.id()),
           member.name().empty() ? "unstarted" : "started",
           member.name(),
           joined(member.peerurls()),

@@ -2,11 +2,11 @@
 
 #include <unistd.h>
 
-#include <cctype>
 #include <chrono>
 #include <thread>
 
 #include "common/codec/base64.h"
+#include "common/codec/percent.h"
 #include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
@@ -122,14 +122,9 @@ std::string name_in_use(const JsonValue& service) {
 }
 
 void add_parameter(std::string& path, std::string_view name, std::string_view value) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
   if (value.empty()) return;
   path.append(path.find('?') == std::string::npos ? "?" : "&").append(name).append("=");
-  for (const char c : value) {
-    const auto byte = static_cast<unsigned char>(c);
-    path += std::isalnum(byte) != 0 ? std::string{c}
-                                    : std::string{'%', kHex[byte >> 4], kHex[byte & 15]};
-  }
+  path += codec::percent_encode(value);
 }
 
 Exit emit_services(Invocation& in, const JsonValue& answer, Look look) {

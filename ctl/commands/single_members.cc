@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
@@ -45,7 +46,7 @@ Exit check_client_urls(Invocation& in, const etcdserverpb::MemberListResponse& m
   std::map<std::string, uint64_t> owners;
   for (const etcdserverpb::Member& member : members.members()) {
     if (member.clienturls().empty()) {
-      warn_user("member " + hex(member.id()) + " has not started, and is left out");
+      warn_user("member " + to_hex(member.id()) + " has not started, and is left out");
     }
     for (const std::string& url : member.clienturls()) {
       if (owners.emplace(url, member.id()).first->second == member.id()) continue;
@@ -61,8 +62,8 @@ Exit check_client_urls(Invocation& in, const etcdserverpb::MemberListResponse& m
   for (const auto& [url, owner] : owners) {
     const uint64_t answered = answers[url].get();
     if (answered == 0 || answered == owner) continue;
-    return cannot_reach_each_member("member " + hex(answered) + " answers at " + url +
-                                    ", which member " + hex(owner) + " advertises");
+    return cannot_reach_each_member("member " + to_hex(answered) + " answers at " + url +
+                                    ", which member " + to_hex(owner) + " advertises");
   }
   return {};
 }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "common/base/hex.h"
 #include "ctl/client/rpc.h"
 #include "ctl/doctor/in_parallel.h"
 
@@ -112,7 +113,7 @@ void check_alarms(Client& client, std::vector<Finding>& findings) {
   for (const etcdserverpb::AlarmMember& alarm : alarms.alarms()) {
     findings.push_back(
         {Verdict::kProblem, "alarms",
-         hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
+         to_hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
          alarm.alarm() == etcdserverpb::NOSPACE
              ? "compact, defrag, then alarm disarm, as in docs/recovery.md#full-quota"
              : std::string(kReplaceWrongMembers) + "; then alarm disarm"});

@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "common/base/hex.h"
 #include "ctl/doctor/exposure.h"
 #include "ctl/doctor/sides.h"
 #include "ctl/doctor/thresholds.h"
@@ -165,7 +166,7 @@ class Diagnosis {
     const std::string start = "start it with the settings that `member add` printed. If " +
                               peer_url_list(member) + " is not its peer URL, ";
     if (survey_.quorum_confirmed || leader_of(survey_) != nullptr) {
-      return start + "run `gatehousectl member remove " + hex(member.id) +
+      return start + "run `gatehousectl member remove " + to_hex(member.id) +
              "`, and add it with the right one";
     }
     if (std::ranges::any_of(members_, refuses_peers)) return kRepairListener;
@@ -183,7 +184,7 @@ class Diagnosis {
         "data\", ";
     if (!survey_.quorum_confirmed && leader_of(survey_) == nullptr)
       return check + "restore the quorum first, as described above";
-    const std::string id = hex(member.id);
+    const std::string id = to_hex(member.id);
     return check +
            "stop it and move its data directory aside. With --autopilot, start it again. Otherwise "
            "run `gatehousectl member remove " +
@@ -305,7 +306,7 @@ class Diagnosis {
   void check_peer_url(const SurveyedMember& member) {
     const std::string at = member.name + " at its registered peer URL " + peer_url_list(member);
     const std::string update = "If its address has changed, run `gatehousectl member update " +
-                               hex(member.id) + " --peer-urls=NEW-URL`";
+                               to_hex(member.id) + " --peer-urls=NEW-URL`";
     const std::string listen =
         "restart it with --listen-peer-urls for that address; the default is loopback only. ";
     if (member.peer_urls_dead) {
@@ -351,7 +352,7 @@ class Diagnosis {
                     : "check that it reaches the peer URLs of the other members");
       } else if (member.learner) {
         note("members", member.name + " is a learner and does not vote",
-             "to make it a voter: member promote " + hex(member.id));
+             "to make it a voter: member promote " + to_hex(member.id));
       }
     }
     if (!indirect.empty()) {

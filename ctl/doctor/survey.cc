@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/net/address.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/client/http_get.h"
@@ -91,7 +92,7 @@ uint64_t history_id_of(const EndpointProbe& probe) {
 
 std::string identity_of(const EndpointProbe& probe) {
   const uint64_t history = history_id_of(probe);
-  return probe.endpoint + " (cluster " + hex(probe.status.header().cluster_id()) +
+  return probe.endpoint + " (cluster " + to_hex(probe.status.header().cluster_id()) +
          (history != 0 ? ", history " + etcd::history_id_text(history) : "") + ", revision " +
          std::to_string(probe.status.header().revision()) + ")";
 }
@@ -180,7 +181,7 @@ std::string relayed_url(const std::string& body, const SurveyedMember& member) {
 // Whether the server that sent this body has failed to reach the member.
 bool reports_failure(const std::string& body, const SurveyedMember& member) {
   return std::ranges::any_of(relayed_entries(body), [&](const auto& entry) {
-    return entry["who"].text() == hex(member.id);
+    return entry["who"].text() == to_hex(member.id);
   });
 }
 
@@ -309,7 +310,7 @@ class Surveyor {
 
   void add_member(const etcdserverpb::Member& listed) {
     SurveyedMember& member = survey_.members.emplace_back();
-    member.name = listed.name().empty() ? hex(listed.id()) : listed.name();
+    member.name = listed.name().empty() ? to_hex(listed.id()) : listed.name();
     member.id = listed.id();
     member.learner = listed.islearner();
     member.peer_urls.assign(listed.peerurls().begin(), listed.peerurls().end());

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "common/base/hex.h"
 #include "common/codec/json_writer.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/commands/backup_commands.h"
@@ -22,7 +23,7 @@ std::string generations_json(const std::vector<backup::Generation>& generations)
   json.begin_array();
   for (const backup::Generation& generation : generations) {
     json.begin_object().field("generation", generation.name);
-    json.field("cluster_id", hex(generation.head.cluster_id)).field("bytes", generation.bytes);
+    json.field("cluster_id", to_hex(generation.head.cluster_id)).field("bytes", generation.bytes);
     json.field("updated", backup::format_time(generation.updated_ms()));
     json.field("segments", generation.segments.size()).key("snapshots").begin_array();
     for (const auto& snapshot : generation.snapshots) write_backup_point(json, snapshot.point);
@@ -52,7 +53,7 @@ std::string generations_table(const std::vector<backup::Generation>& generations
     std::vector<backup::Window> windows = generation.windows();
     for (const auto& each : generation.archive) windows.push_back({each.point, each.point});
     for (const backup::Window& window : windows) {
-      rows.push_back({generation.name, hex(generation.head.cluster_id),
+      rows.push_back({generation.name, to_hex(generation.head.cluster_id),
                       backup::describe(window.first), backup::describe(window.last),
                       etcd::history_id_text(generation.label.history.id), generation.writer});
     }
@@ -61,7 +62,7 @@ std::string generations_table(const std::vector<backup::Generation>& generations
 }
 
 void print_generation(Output& out, const backup::Generation& generation) {
-  out.line("Generation " + generation.name + " of cluster " + hex(generation.head.cluster_id));
+  out.line("Generation " + generation.name + " of cluster " + to_hex(generation.head.cluster_id));
   out.line("  updated:    " + backup::format_time(generation.updated_ms()));
   out.line("  size:       " + humanize_bytes(generation.bytes) +
            " (snapshots: " + std::to_string(generation.snapshots.size()) +

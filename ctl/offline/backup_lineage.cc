@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/hex.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/rpc.h"
@@ -110,8 +111,9 @@ Result<Lineage> find_lineage(const RunningCluster& cluster, const BackupPoint& p
   }
   if (point.cluster_id == cluster.id) return Lineage::kSameClusterId;
   if (history.known() && history.origin == etcd::History::Origin::kFounded) {
-    return foreign_backup("the backup is of another cluster: its ID is " + hex(point.cluster_id) +
-                          ", and this cluster's is " + hex(cluster.id));
+    return foreign_backup("the backup is of another cluster: its ID is " +
+                          to_hex(point.cluster_id) + ", and this cluster's is " +
+                          to_hex(cluster.id));
   }
   return Lineage::kOtherClusterId;
 }

@@ -2,6 +2,7 @@
 // says what is broken and how to go on. Changes nothing.
 #include <optional>
 
+#include "common/base/hex.h"
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/findings.h"
 #include "ctl/cli/invocation.h"
@@ -59,8 +60,8 @@ class Inspection {
     last_index_ = start_->index + contents->entries.size();
     add(Verdict::kOk, "log",
         paths_.wal + ": " + std::to_string(contents->entries.size()) + " entries after index " +
-            std::to_string(start_->index) + ", member " + hex(contents->identity.node_id) +
-            " of cluster " + hex(contents->identity.cluster_id));
+            std::to_string(start_->index) + ", member " + to_hex(contents->identity.node_id) +
+            " of cluster " + to_hex(contents->identity.cluster_id));
     if (!contents->torn.empty()) {
       add(Verdict::kNote, "log",
           "an unfinished write at its end, as a crash leaves it: " + contents->torn,

@@ -5,6 +5,7 @@
 #include <set>
 #include <sstream>
 
+#include "common/base/hex.h"
 #include "common/base/plain_text.h"
 #include "common/base/trim.h"
 #include "ctl/cli/findings.h"
@@ -82,7 +83,7 @@ class ClusterCheck {
   void ask(const pb::Member& member) {
     MemberState state{.name = member.name()};
     if (member.clienturls().empty()) {
-      return add(Verdict::kProblem, "members", hex(member.id()) + " has not started",
+      return add(Verdict::kProblem, "members", to_hex(member.id()) + " has not started",
                  "start it, or remove it");
     }
     state.endpoint = member.clienturls(0);

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "common/base/hex.h"
 #include "common/env/disk_file_system.h"
 #include "common/log/log.h"
 #include "ctl/cli/findings.h"
@@ -86,7 +87,7 @@ Exit migrate(env::FileSystem& files, replica::Storage& storage, const log::Logge
                   "written by " + writer + ": " + *rows + ", cluster version " + members->version});
   std::string names;
   for (const auto& [id, member] : members->by_id) {
-    names += (names.empty() ? "" : ", ") + (member.name.empty() ? hex(id) : member.name);
+    names += (names.empty() ? "" : ", ") + (member.name.empty() ? to_hex(id) : member.name);
   }
   done.push_back({Verdict::kOk, "members",
                   names + (*members == *before ? ": unchanged"

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "common/base/hex.h"
 #include "ctl/cli/go_text.h"
 #include "member/membership/history_file.h"
 #include "member/replica/restored_database.h"
@@ -23,7 +24,7 @@ Status check_own_log(env::FileSystem& files, const DataPaths& paths, const backe
       members.emplace(id);
       return true;
     });
-    if (members.empty() || members.contains(hex(log.member_id))) return {};
+    if (members.empty() || members.contains(to_hex(log.member_id))) return {};
   }
   // A member that was joining may not have applied its own addition.
   const uint64_t applied = meta_number(rows, schema::kConsistentIndex);
@@ -34,7 +35,7 @@ Status check_own_log(env::FileSystem& files, const DataPaths& paths, const backe
       continue;
     }
     const bool added_later = index > applied && change.node_id() == log.member_id;
-    if (added_later || members.contains(hex(change.node_id()))) return {};
+    if (added_later || members.contains(to_hex(change.node_id()))) return {};
   }
   return {StatusCode::kFailedPrecondition, paths.database + ": is from another cluster than " +
                                                paths.wal + "; pass this member's own --wal-dir"};

@@ -9,6 +9,7 @@
 #include <span>
 #include <thread>
 
+#include "common/base/hex.h"
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
@@ -265,7 +266,7 @@ Status rewrite_database(env::FileSystem& files, const Plan& plan) {
   clear(database, Bucket::kMembersRemoved);
   if (plan.changes.clear_alarms) clear(database, Bucket::kAlarm);
   for (const Member& member : plan.members) {
-    writer.put(Bucket::kMembers, schema::id_text(member.id), schema::member_json(member));
+    writer.put(Bucket::kMembers, to_hex(member.id), schema::member_json(member));
   }
   writer.put(Bucket::kMeta, schema::kConsistentIndex, schema::encode_number(plan.last_index()));
   writer.put(Bucket::kMeta, schema::kTerm, schema::encode_number(kTerm));
@@ -364,9 +365,9 @@ Status copy_database_from_stdin(env::FileSystem& files, const std::string& to, b
 void log_members(const Plan& plan) {
   for (const Member& member : plan.members) {
     log_line("info", "added member", [&](JsonWriter& json) {
-      json.field("cluster-id", schema::id_text(plan.cluster_id));
-      json.field("local-member-id", schema::id_text(plan.member_id));
-      json.field("added-peer-id", schema::id_text(member.id));
+      json.field("cluster-id", to_hex(plan.cluster_id));
+      json.field("local-member-id", to_hex(plan.member_id));
+      json.field("added-peer-id", to_hex(member.id));
       json.key("added-peer-peer-urls").begin_array();
       for (const std::string& url : member.peer_urls) json.value(url);
       json.end_array().field("added-peer-is-learner", member.is_learner);

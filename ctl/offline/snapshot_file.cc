@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "common/base/duration.h"
+#include "common/base/hex.h"
 #include "common/codec/crc32c.h"
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
@@ -101,7 +102,7 @@ Exit run_snapshot_status(Invocation& in) {
   json.field("version", version);
   return emit_row(
       in.out, {"Hash", "Revision", "Total Keys", "Total Size", "Version"},
-      {hex(hash), std::to_string(rows->revision), std::to_string(rows->living_keys),
+      {to_hex(hash), std::to_string(rows->revision), std::to_string(rows->living_keys),
        humanize_bytes(file.bytes), version},
       [&](Output& out) {
         out.field("Hash", uint64_t{hash});

@@ -1,6 +1,7 @@
 #include "ctl/transfer/key_file.h"
 
 #include "common/base/ascii.h"
+#include "common/base/hex.h"
 #include "common/codec/base64.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/transfer/json_records.h"
@@ -215,7 +216,7 @@ std::string export_entry(std::string_view key, std::string_view value, int64_t l
   codec::JsonWriter json(codec::JsonEscaping::kMinimal);
   write_bytes_field(json.begin_object(), "key", key);
   write_bytes_field(json, "value", value);
-  if (lease != 0) json.field("lease", hex16(static_cast<uint64_t>(lease)));
+  if (lease != 0) json.field("lease", to_hex(static_cast<uint64_t>(lease), 16));
   return json.end_object().take() + '\n';
 }
 

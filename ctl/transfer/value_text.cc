@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 #include "common/codec/base64.h"
 #include "ctl/cli/go_text.h"
@@ -133,7 +134,7 @@ std::string count_of(uint64_t count, const std::string& noun) {
 }
 
 std::string lease_name(int64_t lease) {
-  return lease == 0 ? "none" : hex16(static_cast<uint64_t>(lease));
+  return lease == 0 ? "none" : to_hex(static_cast<uint64_t>(lease), 16);
 }
 
 std::string describe_leases(int64_t before, int64_t after) {

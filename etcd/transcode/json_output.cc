@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 #include "common/codec/base64.h"
 
@@ -153,7 +154,6 @@ class Writer {
   }
 
   static std::string escaped(std::string_view text) {
-    constexpr std::string_view kHex = "0123456789abcdef";
     std::string out;
     out.reserve(text.size());
     for (const char c : text) {
@@ -163,9 +163,7 @@ class Writer {
         continue;
       }
       out.append(1, '\\').append(1, escape);
-      if (escape == 'u') {
-        out.append("00").append(1, kHex[static_cast<size_t>(c) >> 4]).append(1, kHex[c & 15]);
-      }
+      if (escape == 'u') out += to_hex(static_cast<uint8_t>(c), 4);
     }
     return out;
   }

@@ -1,8 +1,8 @@
 #include "etcd/ui/member_urls.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "common/base/hex.h"
 #include "common/codec/json_writer.h"
 #include "common/http/fields.h"
 #include "etcd/transcode/json_value.h"
@@ -17,9 +17,7 @@ bool describes(const JsonValue& entry, const etcdserverpb::Member& member) {
   if (entry["status"]["header"]["member_id"].text() == std::to_string(member.id())) return true;
   // A failure names the member by its hexadecimal ID or by an endpoint.
   const std::string who = entry["who"].text();
-  char hex[16];
-  if (who == std::string(hex, std::to_chars(hex, hex + sizeof hex, member.id(), 16).ptr))
-    return true;
+  if (who == to_hex(member.id())) return true;
   return std::any_of(member.clienturls().begin(), member.clienturls().end(), [&](const auto& url) {
     return !who.empty() && http::authority_of(url) == http::authority_of(who);
   });

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/proto_fields.h"
 #include "common/codec/varint.h"
 #include "etcd/access/credentials.h"
@@ -253,7 +254,7 @@ void CallRecord::read_outcome(std::string_view response) {
     entry_->deleted = integer_field(response, fields::DeleteRangeResponse::kDeleted);
   } else if (method_.name == "Lease/LeaseGrant") {
     entry_->request.arguments["ID"] =
-        hex_id(integer_field(response, fields::LeaseGrantResponse::kID));
+        to_hex(integer_field(response, fields::LeaseGrantResponse::kID));
   }
 }
 

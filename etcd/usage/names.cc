@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 
 namespace gatehouse::usage {
@@ -19,7 +20,6 @@ std::string_view traffic_prefix(std::string_view key) {
 }
 
 std::string printable(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text;
   text.reserve(bytes.size());
   while (!bytes.empty()) {
@@ -27,7 +27,7 @@ std::string printable(std::string_view bytes) {
     size_t length = utf8_character_length(bytes);
     const bool c1_control = length == 2 && first == 0xc2 && static_cast<uint8_t>(bytes[1]) < 0xa0;
     if (length == 0 || first < ' ' || first == 0x7f || first == '\\' || c1_control) {
-      text += {'\\', 'x', kDigits[first >> 4], kDigits[first & 15]};
+      text += hex_escape(bytes[0]);
       length = 1;
     } else {
       text += bytes.substr(0, length);

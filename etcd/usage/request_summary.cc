@@ -3,9 +3,9 @@
 #include <google/protobuf/descriptor.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
 #include "etcd/rpcs.h"
@@ -130,7 +130,7 @@ class DetailsReader {
       text = append ? bounded((text + ',').append(value.bytes())) : bounded(value.bytes());
       return;
     }
-    text = among(kIdArguments) ? hex_id(value.uint64()) : std::to_string(value.int64());
+    text = among(kIdArguments) ? to_hex(value.uint64()) : std::to_string(value.int64());
     if (field.enum_type() == nullptr) return;
     const auto* known = field.enum_type()->FindValueByNumber(static_cast<int>(value.int64()));
     if (known != nullptr) text = known->name();
@@ -212,11 +212,6 @@ uint64_t integer_field(std::string_view message, uint32_t number) {
     if (fields.number() == number && fields.is_varint()) found = fields.uint64();
   }
   return found;
-}
-
-std::string hex_id(uint64_t id) {
-  char digits[16];
-  return {digits, std::to_chars(std::begin(digits), std::end(digits), id, 16).ptr};
 }
 
 }  // namespace gatehouse::usage

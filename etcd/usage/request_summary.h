@@ -58,6 +58,4 @@ RequestDetails details_of(const MethodInfo& method, std::string_view request);
 std::string_view bytes_field(std::string_view message, uint32_t number);
 uint64_t integer_field(std::string_view message, uint32_t number);
 
-std::string hex_id(uint64_t id);
-
 }  // namespace gatehouse::usage

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/hex.h"
 #include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
@@ -44,7 +45,7 @@ std::string with_scheme(const std::string& url, bool tls) {
 
 std::string member_text(const Member& member) {
   codec::JsonWriter json;
-  json.begin_object().field("id", hexadecimal(member.id())).field("name", member.name());
+  json.begin_object().field("id", to_hex(member.id())).field("name", member.name());
   json.key("peerURLs").begin_array();
   for (const std::string& url : member.peerurls()) json.value(url);
   json.end_array().key("clientURLs").begin_array();
@@ -113,7 +114,7 @@ class ClusterRequest final : public http::StreamHandler {
   web::Answer refusal(const Status& status) const {
     const std::string& text = status.message();
     const auto says = [&](std::string_view words) { return text.find(words) != std::string::npos; };
-    if (says("member not found")) return message(404, "No such member: " + hexadecimal(id_));
+    if (says("member not found")) return message(404, "No such member: " + to_hex(id_));
     if (says("Peer URLs already exists")) return message(409, "membership: peerURL exists");
     // IDs are made of the URLs and the second.
     if (says("member ID already exist")) return message(409, "membership: ID exists");
@@ -190,9 +191,9 @@ class ClusterRequest final : public http::StreamHandler {
         if (member.id() == id) name = member.name();
       }
       codec::JsonWriter json;
-      json.begin_object().field("name", name).field("id", hexadecimal(id));
+      json.begin_object().field("name", name).field("id", to_hex(id));
       json.field("state", id == status.leader() ? "StateLeader" : "StateFollower");
-      json.key("leaderInfo").begin_object().field("leader", hexadecimal(status.leader()));
+      json.key("leaderInfo").begin_object().field("leader", to_hex(status.leader()));
       answer(json_answer(200, json.end_object().end_object().take()));
     });
   }

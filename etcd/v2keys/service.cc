@@ -1,9 +1,10 @@
 #include "etcd/v2keys/service.h"
 
-#include <charconv>
 #include <utility>
 #include <variant>
 
+#include "common/base/hex.h"
+#include "common/codec/percent.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
 #include "etcd/v2keys/cluster.h"
@@ -15,27 +16,9 @@ namespace gatehouse::v2keys {
 
 namespace {
 
-// A path as Go writes it into a Location.
-std::string escape_path(std::string_view path) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : path) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       std::string_view("-_.~$&+,/:;=@").find(c) != std::string_view::npos;
-    if (plain) {
-      out += c;
-    } else {
-      out += '%';
-      out += kHex[static_cast<uint8_t>(c) >> 4];
-      out += kHex[static_cast<uint8_t>(c) & 15];
-    }
-  }
-  return out;
-}
-
 // As Go's mux, before any handler is asked.
 web::Answer moved_to(std::string_view path, std::string_view query) {
-  std::string to = escape_path(path);
+  std::string to = codec::percent_encode(path, "-_.~$&+,/:;=@");
   if (!query.empty()) to.append("?").append(query);
   web::Answer answer;
   answer.status = 301;
@@ -46,11 +29,6 @@ web::Answer moved_to(std::string_view path, std::string_view query) {
 }
 
 }  // namespace
-
-std::string hexadecimal(uint64_t id) {
-  char digits[16];
-  return std::string(digits, std::to_chars(digits, digits + sizeof digits, id, 16).ptr);
-}
 
 Service::Service(env::Executor& executor, rpc::CallTarget& store, etcd::TokenCache& tokens,
                  const Options& options, const web::Cors& cors)
@@ -85,7 +63,7 @@ web::Answer Service::answer_of(const Response& response) {
   web::Answer answer;
   answer.status = response.status;
   answer.body = response.body;
-  if (cluster_id_ != 0) answer.headers.add("x-etcd-cluster-id", hexadecimal(cluster_id_));
+  if (cluster_id_ != 0) answer.headers.add("x-etcd-cluster-id", to_hex(cluster_id_));
   answer.headers.add("x-etcd-index", std::to_string(response.index));
   if (response.raft_term != 0) {
     // v3 does not tell the log's index; revisions grow with it.

@@ -31,9 +31,6 @@ struct Options {
   bool one_member = true;
 };
 
-// As IDs are written: without zeros before them.
-std::string hexadecimal(uint64_t id);
-
 class Service {
  public:
   // etcd's limit of a form.

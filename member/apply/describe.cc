@@ -1,8 +1,6 @@
 #include "member/apply/describe.h"
 
-#include <cinttypes>
-#include <cstdio>
-
+#include "common/base/hex.h"
 #include "common/base/protobuf_text.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
@@ -67,11 +65,7 @@ Message parsed(std::string_view body) {
   return message;
 }
 
-std::string hex16(int64_t id) {
-  char text[17];
-  std::snprintf(text, sizeof(text), "%016" PRIx64, static_cast<uint64_t>(id));
-  return text;
-}
+std::string lease_text(int64_t id) { return to_hex(static_cast<uint64_t>(id), 16); }
 
 }  // namespace
 
@@ -136,11 +130,11 @@ std::string describe(const Request& request) {
     case Kind::kLeaseGrant: {
       const auto grant = parsed<etcdserverpb::LeaseGrantRequest>(request.body);
       return begin + "lease_grant:<ttl:" + std::to_string(grant.ttl()) +
-             "-second id:" + hex16(grant.id()) + ">";
+             "-second id:" + lease_text(grant.id()) + ">";
     }
     case Kind::kLeaseRevoke:
       return begin + "lease_revoke:<id:" +
-             hex16(parsed<etcdserverpb::LeaseRevokeRequest>(request.body).id()) + ">";
+             lease_text(parsed<etcdserverpb::LeaseRevokeRequest>(request.body).id()) + ">";
     case Kind::kRange:
     case Kind::kDeleteRange:
     case Kind::kCompaction:

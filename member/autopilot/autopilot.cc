@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "member/membership/conf_change.h"
 #include "member/membership/history_record.h"
 #include "member/membership/peer_urls.h"
@@ -432,7 +433,7 @@ autopilotpb::Event Autopilot::describe(const Action& action) const {
   } else if (const membership::Member* member = members->find(action.member)) {
     event.set_member(display_name(*member));
   } else if (action.member != 0) {
-    event.set_member(schema::id_text(action.member));
+    event.set_member(to_hex(action.member));
   }
   return event;
 }

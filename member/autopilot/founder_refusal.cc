@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "member/autopilot/join_identity.h"
 
 namespace gatehouse::autopilot {
@@ -22,7 +23,7 @@ std::string founder_rejoin_steps(const JoinState& state, const PeerView& caller,
       voters == 1 && !entry.is_learner
           ? "restart " + std::ranges::find_if(caller.members, votes)->name +
                 " once with --force-new-cluster"
-          : "run `gatehousectl member remove " + schema::id_text(entry.id) + "` on that cluster";
+          : "run `gatehousectl member remove " + to_hex(entry.id) + "` on that cluster";
   return "stop this member, " + removal + ", run `gatehousectl member add " + state.name +
          " --peer-urls=" + state.own_urls.front() +
          "` there, and start this member with the settings that this prints";
@@ -44,14 +45,14 @@ std::string explain_refused_founding(const JoinState& state) {
   CHECK(!state.peers.empty());
   for (const PeerView& peer : state.peers) {
     if (const membership::Member* entry = own_entry(state, peer)) {
-      return founder_refusal(peer.url + " lists it in cluster " + schema::id_text(peer.cluster_id),
+      return founder_refusal(peer.url + " lists it in cluster " + to_hex(peer.cluster_id),
                              founder_rejoin_steps(state, peer, *entry));
     }
   }
   const std::string replace = "follow docs/recovery.md#replace-a-member";
   for (const PeerView& peer : state.peers) {
     if (peer.members.empty()) continue;
-    return founder_refusal(peer.url + " belongs to cluster " + schema::id_text(peer.cluster_id) +
+    return founder_refusal(peer.url + " belongs to cluster " + to_hex(peer.cluster_id) +
                                ", which was founded with the same flags",
                            replace);
   }

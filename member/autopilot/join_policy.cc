@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/hex.h"
 #include "member/autopilot/founder_refusal.h"
 #include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
@@ -57,7 +58,7 @@ JoinStep with_majority(const JoinState& state, const PeerView& source) {
       (state.may_join && !state.damaged && state.removed == 0)) {
     return {Step::kApply, "", &source};
   }
-  return {Step::kGiveUp, "cluster " + schema::id_text(source.cluster_id) +
+  return {Step::kGiveUp, "cluster " + to_hex(source.cluster_id) +
                              " has no member with the peer URL " + state.own_urls.front() +
                              ": it was removed or never added. To add it, start it with an empty "
                              "data directory and --join=" +
@@ -155,7 +156,7 @@ JoinStep choose_step(const JoinState& state) {
   for (const PeerView& peer : state.peers) {
     if (peer.kind != PeerView::Kind::kMember) continue;
     if (is_foreign_cluster(state, peer.cluster_id)) {
-      return {Step::kWait, peer.url + " belongs to cluster " + schema::id_text(peer.cluster_id) +
+      return {Step::kWait, peer.url + " belongs to cluster " + to_hex(peer.cluster_id) +
                                ", which has another token. Check --initial-cluster-token, "
                                "--initial-cluster and --join"};
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/autopilot/join_identity.h"
 #include "member/autopilot/policy.h"
 #include "member/membership/history_file.h"
@@ -130,8 +131,7 @@ Status Joiner::inspect_directory() {
   } else if (setback_.status.code() == StatusCode::kAborted) {
     state_.removed = setback_.member_id;
     state_.intact = true;
-    candidate_.set_reason("its data belongs to the removed member " +
-                          schema::id_text(state_.removed));
+    candidate_.set_reason("its data belongs to the removed member " + to_hex(state_.removed));
   } else if (!setback_.status.ok()) {
     state_.damaged = true;
     const std::string& message = setback_.status.message();
@@ -224,8 +224,7 @@ uint64_t Joiner::listening_ms() const {
 
 void Joiner::note_caller(const http::Headers& request) {
   const auto sender = transport::sender_of(request);
-  const uint64_t cluster =
-      transport::parse_hex(request.get("x-etcd-cluster-id").value_or("")).value_or(0);
+  const uint64_t cluster = parse_hex(request.get("x-etcd-cluster-id").value_or("")).value_or(0);
   if (sender && cluster != 0) learn(sender->urls, /*required=*/true, cluster);
 }
 
@@ -411,7 +410,7 @@ Status Joiner::ask_to_replace(const membership::Member& former) {
   GATEHOUSE_RETURN_IF_ERROR(directory_.write_record(candidate_));
   state_.replaces = former.id;
   LOG_WARN(logger_, "autopilot is replacing this member", {"reason", candidate_.reason()},
-           {"former-member-id", schema::id_text(former.id)});
+           {"former-member-id", to_hex(former.id)});
   return Status();
 }
 
@@ -426,13 +425,12 @@ Result<member::InitialMembers> Joiner::adopt(const JoinStep& step) {
     GATEHOUSE_RETURN_IF_ERROR(directory_.remove_record());
   }
   LOG_INFO(logger_, "autopilot is joining the cluster",
-           {"cluster-id", schema::id_text(step.source->cluster_id)},
-           {"local-member-id", schema::id_text(step.member->id)},
-           {"is-learner", step.member->is_learner});
+           {"cluster-id", to_hex(step.source->cluster_id)},
+           {"local-member-id", to_hex(step.member->id)}, {"is-learner", step.member->is_learner});
   member::InitialMembers initial{step.source->members, step.source->cluster_id};
   // Storage finds this member by its name, which need not be unique in the cluster.
   for (membership::Member& each : initial.members) {
-    each.name = each.id == step.member->id ? deps_.options.name : schema::id_text(each.id);
+    each.name = each.id == step.member->id ? deps_.options.name : to_hex(each.id);
   }
   return initial;
 }

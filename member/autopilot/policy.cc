@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/crc32c.h"
 
 namespace gatehouse::autopilot {
@@ -536,7 +537,7 @@ uint64_t promotable_id(uint64_t random) {
 bool is_promotable(uint64_t id) { return promotable_id(id) == id; }
 
 std::string display_name(const membership::Member& member) {
-  return member.started() ? member.name : schema::id_text(member.id);
+  return member.started() ? member.name : to_hex(member.id);
 }
 
 bool has_any_url(const membership::Member& member, const std::vector<std::string>& urls) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "common/base/hex.h"
+
 namespace gatehouse::autopilot {
 
 namespace {
@@ -70,7 +72,7 @@ void Standby::hand_over(const ClusterState& state) {
   }
   if (best == nullptr) return;
   LOG_WARN(logger_, "transferring leadership because the local disk is low on space",
-           {"transferee-member-id", schema::id_text(best->id)});
+           {"transferee-member-id", to_hex(best->id)});
   next_transfer_ms_ = executor_.now_ms() + kTransferRetryMs;
   pump.transfer_leader(best->id);
 }

@@ -1,6 +1,6 @@
 #include "member/backend/page.h"
 
-#include <cstdio>
+#include "common/base/hex.h"
 
 namespace gatehouse::backend {
 namespace {
@@ -20,11 +20,7 @@ uint64_t fnv1a(const char* bytes, size_t count) {
   return hash;
 }
 
-std::string hex(const char* what, uint64_t value) {
-  char text[64];
-  std::snprintf(text, sizeof(text), "%s 0x%llx", what, static_cast<unsigned long long>(value));
-  return text;
-}
+std::string hex(const char* what, uint64_t value) { return what + (" 0x" + to_hex(value)); }
 
 }  // namespace
 

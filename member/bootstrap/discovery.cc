@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/env/entropy.h"
 #include "common/loop/event_loop.h"
 #include "common/net/tcp_dialer.h"
@@ -235,7 +236,7 @@ Result<membership::InitialCluster> discover_by_cluster(const Options& options,
   Result<std::unique_ptr<Service>> service = Service::open(options.discovery);
   if (!service.ok()) return service.status();
   const uint64_t id = membership::member_id(urls, options.initial_cluster_token);
-  Discovery discovery(**service, options.discovery, schema::id_text(id), logger);
+  Discovery discovery(**service, options.discovery, to_hex(id), logger);
   Result<membership::InitialCluster> cluster = discovery.join(membership::to_text(self));
   if (cluster.ok()) {
     LOG_INFO(logger, "discovery got cluster successfully",

@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/bootstrap/ask_peers.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/url_lookup.h"
@@ -63,8 +64,7 @@ Result<transport::Fetched> ask_patiently(const Options& options,
 bool has_served(const membership::Member& member) { return !member.client_urls.empty(); }
 
 Status already_bootstrapped(uint64_t id) {
-  return replica::lost_entries_error(id, "the data directory is empty, but member " +
-                                             schema::id_text(id) +
+  return replica::lost_entries_error(id, "the data directory is empty, but member " + to_hex(id) +
                                              " has already been bootstrapped");
 }
 
@@ -122,8 +122,8 @@ Result<std::vector<membership::Member>> match_members(const membership::InitialC
     if (claim(*member, resolve)) continue;
     std::string urls;
     for (const std::string& url : member->peer_urls) urls += (urls.empty() ? "" : " ") + url;
-    return invalid_argument("PeerURLs: no match found for existing member (" +
-                            schema::id_text(member->id) + ", [" + urls + "])");
+    return invalid_argument("PeerURLs: no match found for existing member (" + to_hex(member->id) +
+                            ", [" + urls + "])");
   }
   return running;
 }
@@ -149,7 +149,7 @@ Result<RunningCluster> find_running_cluster(const Options& options,
   };
   if (const Status matched = compare_when_resolved(match, logger); !matched.ok()) {
     return matched.with_context("error validating peerURLs of the cluster " +
-                                schema::id_text(answer->cluster_id));
+                                to_hex(answer->cluster_id));
   }
   for (const membership::Member& member : *members) {
     if (member.name == options.name && has_served(member)) return already_bootstrapped(member.id);

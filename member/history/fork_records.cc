@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/hex.h"
 #include "etcd/history.h"
 #include "member/transport/identity.h"
 
@@ -37,7 +38,7 @@ void ForkRecords::reload() {
     for (const env::DirectoryEntry& entry : *entries) {
       const std::string& name = entry.name;
       if (!name.starts_with(start)) continue;
-      const uint64_t fork = transport::parse_hex(name.substr(start.size())).value_or(0);
+      const uint64_t fork = parse_hex(name.substr(start.size())).value_or(0);
       if (fork != 0) verdicts_[fork] = verdict;
     }
   }

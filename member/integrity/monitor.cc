@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/schema/member_json.h"
 #include "proto/rpc.pb.h"
 
@@ -178,7 +179,7 @@ void Monitor::hand_over(const Situation& situation) {
   }
   if (best == nullptr) return;
   LOG_WARN(logger_, "transferring leadership because the database is damaged",
-           {"transferee-member-id", schema::id_text(best->id)});
+           {"transferee-member-id", to_hex(best->id)});
   pump.transfer_leader(best->id);
 }
 

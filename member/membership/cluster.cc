@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "etcd/errors.h"
 #include "member/membership/history_record.h"
 #include "member/membership/version.h"
@@ -24,7 +25,7 @@ Status bad_row(std::string_view bucket, std::string_view key, const Status& why)
 }
 
 void put_member(backend::Writer& writer, const Member& member) {
-  writer.put(Bucket::kMembers, schema::id_text(member.id), schema::member_json(member));
+  writer.put(Bucket::kMembers, to_hex(member.id), schema::member_json(member));
 }
 
 void put_conf_state(backend::Writer& writer, const Members& members) {
@@ -143,7 +144,7 @@ Status Cluster::restore(const backend::Reader& reader) {
     Result<schema::ParsedMember> parsed = schema::parse_member(value);
     if (!parsed.ok()) {
       status = bad_row("members", key, parsed.status());
-    } else if (schema::id_text(parsed->member.id) != key) {
+    } else if (to_hex(parsed->member.id) != key) {
       status = bad_row("members", key, internal_error("belongs to another member"));
     } else {
       members.by_id.emplace(parsed->member.id, std::move(parsed->member));
@@ -152,7 +153,7 @@ Status Cluster::restore(const backend::Reader& reader) {
   });
   GATEHOUSE_RETURN_IF_ERROR(status);
   reader.scan(Bucket::kMembersRemoved, {}, {}, [&](std::string_view key, std::string_view) {
-    const std::optional<uint64_t> id = schema::parse_id(key);
+    const std::optional<uint64_t> id = parse_hex(key);
     if (id) {
       members.removed.insert(*id);
     } else {
@@ -185,16 +186,16 @@ Status Cluster::restore(const backend::Reader& reader) {
 void Cluster::replace(backend::Writer& writer, Members members) {
   const std::shared_ptr<const Members> old = this->members();
   for (const auto& [id, member] : old->by_id) {
-    if (members.find(id) == nullptr) writer.remove(Bucket::kMembers, schema::id_text(id));
+    if (members.find(id) == nullptr) writer.remove(Bucket::kMembers, to_hex(id));
   }
   for (const uint64_t id : old->removed) {
     if (!members.removed.contains(id)) {
-      writer.remove(Bucket::kMembersRemoved, schema::id_text(id));
+      writer.remove(Bucket::kMembersRemoved, to_hex(id));
     }
   }
   for (const auto& [id, member] : members.by_id) put_member(writer, member);
   for (const uint64_t id : members.removed) {
-    writer.put(Bucket::kMembersRemoved, schema::id_text(id), kRemoved);
+    writer.put(Bucket::kMembersRemoved, to_hex(id), kRemoved);
   }
   if (members.version.empty()) {
     writer.remove(Bucket::kCluster, kClusterVersion);
@@ -276,8 +277,8 @@ Result<ParsedChange> Cluster::apply(backend::Writer& writer, const raftpb::ConfC
   if (parsed->kind == Kind::kRemove) {
     next.by_id.erase(id);
     next.removed.insert(id);
-    writer.remove(Bucket::kMembers, schema::id_text(id));
-    writer.put(Bucket::kMembersRemoved, schema::id_text(id), kRemoved);
+    writer.remove(Bucket::kMembers, to_hex(id));
+    writer.put(Bucket::kMembersRemoved, to_hex(id), kRemoved);
   } else {
     put_member(writer, member);
   }

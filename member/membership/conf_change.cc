@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
+
 namespace gatehouse::membership {
 namespace {
 
@@ -54,8 +56,8 @@ Result<ParsedChange> parse_change(const raftpb::ConfChange& change) {
   if (!parsed.ok()) return parsed.status();
   Member& member = parsed->member;
   if (member.id != change.node_id()) {
-    return invalid_argument("a change of member " + schema::id_text(change.node_id()) +
-                            " speaks of member " + schema::id_text(member.id));
+    return invalid_argument("a change of member " + to_hex(change.node_id()) +
+                            " speaks of member " + to_hex(member.id));
   }
   if (change.type() == raftpb::ConfChangeUpdateNode) {
     return ParsedChange{Change::kUpdate,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
 #include "common/env/replace_file.h"
@@ -70,16 +71,14 @@ Result<uint64_t> HistoryFile::read_seal() const {
   GATEHOUSE_RETURN_IF_ERROR(entries.status());
   for (const env::DirectoryEntry& entry : *entries) {
     if (!entry.name.starts_with(kSealPrefix)) continue;
-    if (const auto directory = schema::parse_id(entry.name.substr(kSealPrefix.size())))
-      return *directory;
+    if (const auto directory = parse_hex(entry.name.substr(kSealPrefix.size()))) return *directory;
   }
   return uint64_t{0};
 }
 
 Status HistoryFile::seal(uint64_t directory) const {
   CHECK(directory != 0);
-  const std::string path =
-      env::join_path(snap_directory_, kSealPrefix) + schema::id_text(directory);
+  const std::string path = env::join_path(snap_directory_, kSealPrefix) + to_hex(directory);
   GATEHOUSE_RETURN_IF_ERROR(files_.open(path, env::OpenMode::kCreate).status());
   return files_.sync_directory(snap_directory_);
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 
+#include "common/base/hex.h"
 #include "common/codec/proto_fields.h"
 #include "member/membership/ids.h"
 #include "member/schema/member_json.h"
@@ -218,7 +219,7 @@ std::string claim_text(const HistoryClaim& claim) {
         claim.directory, claim.recipient_directory, static_cast<uint64_t>(claim.sender_unstarted),
         static_cast<uint64_t>(claim.recipient_unstarted),
         static_cast<uint64_t>(claim.restored_revision), claim.restored_checksum}) {
-    text.append(text.empty() ? "" : ".").append(schema::id_text(number));
+    text.append(text.empty() ? "" : ".").append(to_hex(number));
   }
   return text;
 }

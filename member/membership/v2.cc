@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/varint.h"
@@ -113,13 +114,13 @@ class TreeReader {
       if (!is_version(value)) return fail(path, "is not a valid version");
       members.version = value;
     } else if (path.starts_with(kRemovedPath)) {
-      const auto id = schema::parse_id(path.substr(kRemovedPath.size()));
+      const auto id = parse_hex(path.substr(kRemovedPath.size()));
       if (!id) return fail(path, "is not a valid member ID");
       members.removed.insert(*id);
     } else if (path.starts_with(kMembersPath)) {
       const std::string_view rest = path.substr(kMembersPath.size());
       const size_t slash = std::min(rest.find('/'), rest.size());
-      const auto id = schema::parse_id(rest.substr(0, slash));
+      const auto id = parse_hex(rest.substr(0, slash));
       if (!id) return fail(path, "is not a valid member ID");
       take_member(path, *id, rest.substr(slash), value, members);
     }
@@ -194,7 +195,7 @@ std::string v2_snapshot(const Members& members, uint64_t index) {
   open_directory(json, "0", "/0");
   open_directory(json, "members", "/0/members");
   for (const auto& [id, member] : members.by_id) {
-    const std::string name = schema::id_text(id);
+    const std::string name = to_hex(id);
     const std::string path = std::string(kMembersPath) + name;
     open_directory(json, name, path);
     if (member.started()) append_file(json, path, "attributes", schema::attributes_json(member));
@@ -204,7 +205,7 @@ std::string v2_snapshot(const Members& members, uint64_t index) {
   close_directory(json);
   open_directory(json, "removed_members", "/0/removed_members");
   for (const uint64_t id : members.removed) {
-    append_file(json, "/0/removed_members", schema::id_text(id), "");
+    append_file(json, "/0/removed_members", to_hex(id), "");
   }
   close_directory(json);
   if (!members.version.empty()) append_file(json, "/0", "version", members.version);
@@ -221,7 +222,7 @@ Result<Members> parse_v2_snapshot(std::string_view json) {
   if (!status.ok()) return status.with_context("v2 store");
   for (const auto& [id, member] : members.by_id) {
     if (member.peer_urls.empty()) {
-      return invalid_argument("v2 store: member " + schema::id_text(id) + " has no peer URLs");
+      return invalid_argument("v2 store: member " + to_hex(id) + " has no peer URLs");
     }
   }
   return members;
@@ -240,7 +241,7 @@ std::optional<V2Put> parse_v2_request(std::string_view data) {
   } else if (request.path.starts_with(kMembersPath) && request.path.ends_with(kAttributes)) {
     std::string_view name = request.path.substr(kMembersPath.size());
     name.remove_suffix(std::min(kAttributes.size(), name.size()));
-    const std::optional<uint64_t> id = schema::parse_id(name);
+    const std::optional<uint64_t> id = parse_hex(name);
     Result<schema::ParsedMember> parsed = schema::parse_member(request.value);
     if (!id || !parsed.ok()) return put;
     put.kind = V2Put::Kind::kPublish;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/hex.h"
 #include "common/codec/crc32c.h"
 #include "etcd/key_value.h"
 #include "member/mvcc/reading.h"
@@ -11,18 +12,9 @@
 namespace gatehouse::mvcc {
 namespace {
 
-std::string hex(std::string_view bytes) {
-  std::string text;
-  for (const char c : bytes) {
-    text += "0123456789abcdef"[static_cast<uint8_t>(c) >> 4];
-    text += "0123456789abcdef"[static_cast<uint8_t>(c) & 15];
-  }
-  return text;
-}
-
 Status bad_row(std::string_view bucket, std::string_view key, std::string_view why) {
-  return Status(StatusCode::kDataLoss, "bucket " + std::string(bucket) + ", row " + hex(key) +
-                                           ": " + std::string(why));
+  return Status(StatusCode::kDataLoss, "bucket " + std::string(bucket) + ", row " +
+                                           bytes_to_hex(key) + ": " + std::string(why));
 }
 
 Result<int64_t> read_compaction(const backend::Reader& reader, std::string_view name) {
@@ -30,7 +22,7 @@ Result<int64_t> read_compaction(const backend::Reader& reader, std::string_view 
   if (!reader.get(backend::Bucket::kMeta, name, value)) return int64_t{-1};
   const std::optional<schema::ParsedRevisionKey> parsed = schema::parse_revision_key(value);
   if (!parsed || parsed->revision.main < 0) {
-    return bad_row("meta", name, "not a revision: " + hex(value));
+    return bad_row("meta", name, "not a revision: " + bytes_to_hex(value));
   }
   return parsed->revision.main;
 }

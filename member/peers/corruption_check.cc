@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/schema/member_json.h"
 
 namespace gatehouse::member {
@@ -134,7 +135,7 @@ Status CorruptionCheck::at_start(
     uint64_t self, const Hash& hash,
     const std::function<std::vector<PeerHash>(int64_t revision)>& peers, const log::Logger& logger,
     size_t outvoted_by) {
-  LOG_INFO(logger, "starting initial corruption check", {"local-member-id", schema::id_text(self)});
+  LOG_INFO(logger, "starting initial corruption check", {"local-member-id", to_hex(self)});
   mvcc::HashResult own;
   Status status = check_twice(hash, &own);
   if (!status.ok()) return status.with_context("the initial corruption check");
@@ -143,25 +144,25 @@ Status CorruptionCheck::at_start(
   for (const PeerHash& peer : peers(own.revision)) {
     if (!peer.status.ok()) {
       LOG_WARN(logger, "cannot fetch hash from remote peer",
-               {"remote-peer-id", schema::id_text(peer.member)}, {"revision", own.revision},
+               {"remote-peer-id", to_hex(peer.member)}, {"revision", own.revision},
                {"error", peer.status.message()});
     } else if (peer.hash.compact_revision != own.compact_revision) {
       LOG_WARN(logger, "found different compact revision values from remote peer",
-               {"remote-peer-id", schema::id_text(peer.member)}, {"local", text(own)},
+               {"remote-peer-id", to_hex(peer.member)}, {"local", text(own)},
                {"remote", text(peer.hash)});
     } else if (peer.hash.hash != own.hash) {
       LOG_WARN(logger, "found different hash values from remote peer",
-               {"remote-peer-id", schema::id_text(peer.member)}, {"local", text(own)},
+               {"remote-peer-id", to_hex(peer.member)}, {"local", text(own)},
                {"remote", text(peer.hash)});
       differ = std::max(differ, ++votes[peer.hash.hash]);
     }
   }
   if (differ > 0) {
     return Status(differ >= outvoted_by ? StatusCode::kDataLoss : StatusCode::kFailedPrecondition,
-                  schema::id_text(self) + " found data inconsistency with peers");
+                  to_hex(self) + " found data inconsistency with peers");
   }
   LOG_INFO(logger, "initial corruption checking passed; no corruption",
-           {"local-member-id", schema::id_text(self)});
+           {"local-member-id", to_hex(self)});
   return Status();
 }
 
@@ -209,8 +210,7 @@ void CorruptionCheck::judge(Round round, const OwnHash& own, std::vector<PeerHas
         // Proxies avoid the members that an alarm names, and operators replace them.
         if (round == Round::kVerified && outvote_leader(found, peers)) {
           found = {{options_.self, "the leader differs from a majority; compared with " +
-                                       schema::id_text(found.front().member) + ": " +
-                                       found.front().why}};
+                                       to_hex(found.front().member) + ": " + found.front().why}};
         }
         size_t answered = 0;
         std::set<uint64_t> equal;
@@ -232,8 +232,8 @@ void CorruptionCheck::conclude_states(Round round, const std::vector<Mismatch>& 
   }
   std::set<uint64_t> suspects;
   for (const Mismatch& mismatch : found) {
-    LOG_WARN(logger_, "hashes differ; verifying checksums",
-             {"member-id", schema::id_text(mismatch.member)}, {"error", mismatch.why});
+    LOG_WARN(logger_, "hashes differ; verifying checksums", {"member-id", to_hex(mismatch.member)},
+             {"error", mismatch.why});
     suspects.insert(mismatch.member);
   }
   host_.verify(suspects, lifetime_.guard([this](const Status& intact) {
@@ -288,7 +288,7 @@ void CorruptionCheck::check_compactions(Round round, uint64_t index,
 void CorruptionCheck::tell(const std::vector<Mismatch>& mismatches) {
   for (const Mismatch& mismatch : mismatches) {
     LOG_ERROR(logger_, "found corruption: raising the alarm",
-              {"member-id", schema::id_text(mismatch.member)}, {"error", mismatch.why});
+              {"member-id", to_hex(mismatch.member)}, {"error", mismatch.why});
     host_.raise_corrupt(mismatch.member);
   }
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/http/http1.h"
 #include "common/net/address.h"
 #include "member/transport/fetch.h"
@@ -45,7 +46,7 @@ class PeerProof final : public loop::Attempt,
     head.path = transport::kHistoryPath;
     head.authority = address->to_string();
     head.headers = transport::identify(self);
-    head.headers.add("x-raft-to", transport::to_hex(peer_id_));
+    head.headers.add("x-raft-to", to_hex(peer_id_));
     request_ = session_->open(head, /*end=*/true, *this);
     std::string bytes;
     session_->take_output(bytes, http::ClientStream::kLowWater);

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/json_writer.h"
 #include "common/net/local_addresses.h"
 #include "common/rpc/typed.h"
@@ -183,7 +184,7 @@ void Peers::follow_members() {
     if (removing) continue;
     if (known_.insert(member.id).second) {
       transport_->add_peer(member.id, member.peer_urls);
-      LOG_INFO(logger_, "added member", {"added-peer-id", schema::id_text(member.id)},
+      LOG_INFO(logger_, "added member", {"added-peer-id", to_hex(member.id)},
                {"added-peer-peer-urls", member.peer_urls});
     } else if (urls_[id] != member.peer_urls) {
       transport_->update_peer(member.id, member.peer_urls);
@@ -195,7 +196,7 @@ void Peers::follow_members() {
     if (members->find(id) != nullptr || !members->removed.contains(id)) return false;
     transport_->remove_peer(id);
     urls_.erase(id);
-    LOG_INFO(logger_, "removed member", {"removed-remote-peer-id", schema::id_text(id)});
+    LOG_INFO(logger_, "removed member", {"removed-remote-peer-id", to_hex(id)});
     return true;
   });
 }
@@ -214,7 +215,7 @@ void Peers::send(std::vector<raft::Message> messages) {
       LOG_WARN_LIMITED(logger_,
                        "leader failed to send out heartbeat on time; took too long, leader is "
                        "overloaded likely from slow disk",
-                       {"to", schema::id_text(message.to)},
+                       {"to", to_hex(message.to)},
                        {"exceeded-duration", std::chrono::milliseconds(late)});
     }
   }

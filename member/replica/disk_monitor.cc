@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/schema/member_json.h"
 
 namespace gatehouse::replica {
@@ -47,7 +48,7 @@ void DiskMonitor::transfer_leadership(Pump& pump) {
   }
   if (target == raft::kNoNode) return;
   LOG_WARN(logger_, "transferring leadership because the local disk does not keep up",
-           {"transferee-member-id", schema::id_text(target)});
+           {"transferee-member-id", to_hex(target)});
   last_target_ = target;
   pump.transfer_leader(target);
 }

@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/apply/supported.h"
 #include "member/membership/conf_change.h"
 #include "member/schema/member_json.h"
@@ -72,7 +73,7 @@ Status force_new_cluster(Storage& storage, const membership::Members& members,
   const auto former = members_after_log(restored, members);
   if (!former.contains(self)) {
     return Status(StatusCode::kFailedPrecondition,
-                  "--force-new-cluster: this member, " + schema::id_text(self) +
+                  "--force-new-cluster: this member, " + to_hex(self) +
                       ", is not a member of the cluster in its data directory");
   }
   std::vector<raft::Entry> entries;
@@ -89,8 +90,8 @@ Status force_new_cluster(Storage& storage, const membership::Members& members,
     if (id != self) append(membership::remove_change(0, id));
   }
   restored.hard_state.commit = commit + entries.size();
-  LOG_INFO(logger, "forcing a new single-member cluster",
-           {"local-member-id", schema::id_text(self)}, {"removed-members", former.size() - 1});
+  LOG_INFO(logger, "forcing a new single-member cluster", {"local-member-id", to_hex(self)},
+           {"removed-members", former.size() - 1});
   GATEHOUSE_RETURN_IF_ERROR(storage.log->append(&restored.hard_state, entries, /*must_sync=*/true));
   restored.entries.insert(restored.entries.end(), entries.begin(), entries.end());
   return Status();

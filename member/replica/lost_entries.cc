@@ -1,11 +1,12 @@
 #include "member/replica/lost_entries.h"
 
+#include "common/base/hex.h"
 #include "member/schema/member_json.h"
 
 namespace gatehouse::replica {
 
 Status lost_entries_error(uint64_t member_id, std::string_view evidence) {
-  const std::string id = schema::id_text(member_id);
+  const std::string id = to_hex(member_id);
   return Status(StatusCode::kDataLoss,
                 "member " + id + " has lost data: " + std::string(evidence) +
                     std::string(kLostEntriesAdvice) +

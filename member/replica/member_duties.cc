@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/base/utf8.h"
 #include "member/membership/release.h"
 #include "member/schema/member_json.h"
@@ -173,9 +174,10 @@ void MemberDuties::raise(const alarm::Alarm& alarm) {
   message.set_memberid(alarm.member);
   message.set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
   LOG_WARN(logger_,
-           alarm.type == alarm::kNoSpace ? "the database is over its quota: raising the NOSPACE alarm"
-                                         : "the database is corrupt: raising the CORRUPT alarm",
-           {"member-id", schema::id_text(alarm.member)});
+           alarm.type == alarm::kNoSpace
+               ? "the database is over its quota: raising the NOSPACE alarm"
+               : "the database is corrupt: raising the CORRUPT alarm",
+           {"member-id", to_hex(alarm.member)});
   propose(apply::Kind::kAlarm, message, [this, alarm](apply::Outcome outcome) {
     raising_.erase(alarm);
     if (!outcome.status.ok()) {

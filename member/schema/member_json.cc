@@ -130,18 +130,6 @@ void write_attributes(JsonWriter& json, const Member& member) {
 
 }  // namespace
 
-std::string id_text(uint64_t id) {
-  char digits[16];
-  return std::string(digits, std::to_chars(digits, digits + sizeof digits, id, 16).ptr);
-}
-
-std::optional<uint64_t> parse_id(std::string_view text) {
-  uint64_t id = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return id;
-}
-
 std::string member_json(const Member& member) {
   JsonWriter json;
   json.begin_object().field("id", member.id);

@@ -34,11 +34,6 @@ struct Member {
   friend bool operator==(const Member&, const Member&) = default;
 };
 
-// "fce4ccdb9802da4a": lower-case hex without padding, as ids are written everywhere.
-std::string id_text(uint64_t id);
-// Go's ParseUint(text, 16, 64); nothing when it is none.
-std::optional<uint64_t> parse_id(std::string_view text);
-
 // Without peer URLs: "peerURLs":null.
 std::string member_json(const Member& member);
 // As the context of a promotion: {"id":N,"peerURLs":null,"isPromote":true}.

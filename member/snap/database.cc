@@ -1,9 +1,8 @@
 #include <charconv>
-#include <cinttypes>
-#include <cstdio>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/env/replace_file.h"
 #include "member/snap/snap.h"
 
@@ -30,9 +29,7 @@ Result<std::vector<std::string>> remove_those(env::FileSystem& files, const std:
 }  // namespace
 
 std::string database_path(const std::string& directory, uint64_t index) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%016" PRIx64 ".snap.db", index);
-  return env::join_path(directory, text);
+  return env::join_path(directory, to_hex(index, 16) + ".snap.db");
 }
 
 DatabaseReceiver::DatabaseReceiver(env::FileSystem& files, std::string directory,

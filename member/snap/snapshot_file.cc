@@ -1,9 +1,8 @@
 #include <algorithm>
-#include <cinttypes>
-#include <cstdio>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/codec/crc32c.h"
 #include "common/env/replace_file.h"
 #include "member/raft/wire.h"
@@ -39,9 +38,7 @@ Result<std::string> read_whole(env::FileSystem& files, const std::string& path) 
 }  // namespace
 
 std::string file_name(uint64_t term, uint64_t index) {
-  char text[48];
-  std::snprintf(text, sizeof text, "%016" PRIx64 "-%016" PRIx64 ".snap", term, index);
-  return text;
+  return to_hex(term, 16) + '-' + to_hex(index, 16) + ".snap";
 }
 
 std::string encode(const raft::Snapshot& snapshot) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/httpio/exchange.h"
 #include "member/transport/identity.h"
 

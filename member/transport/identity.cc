@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/hex.h"
 #include "common/net/address.h"
 
 namespace gatehouse::transport {
@@ -33,20 +34,6 @@ Version version_in(const http::Headers& headers, std::string_view name) {
 }
 
 }  // namespace
-
-std::string to_hex(uint64_t id) {
-  char digits[16];
-  const auto end = std::to_chars(digits, digits + sizeof digits, id, 16);
-  return std::string(digits, end.ptr);
-}
-
-std::optional<uint64_t> parse_hex(std::string_view text) {
-  uint64_t id = 0;
-  const char* end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, id, 16);
-  if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
-  return id;
-}
 
 std::optional<Version> parse_version(std::string_view text) {
   const std::optional<uint32_t> major = take_number(text);

@@ -35,10 +35,6 @@ struct Identity {
   std::vector<std::string> peer_urls;  // its own, as advertised
 };
 
-// As etcd writes ids: lower-case hexadecimal without padding.
-std::string to_hex(uint64_t id);
-std::optional<uint64_t> parse_hex(std::string_view text);
-
 // Major and minor of "3.7.1", "3.7.0-alpha.1+git"; nothing where the text is no version.
 struct Version {
   uint32_t major = 0;

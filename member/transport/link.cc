@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "member/transport/shared.h"
 
 namespace gatehouse::transport {

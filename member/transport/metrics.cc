@@ -1,5 +1,6 @@
 #include "member/transport/metrics.h"
 
+#include "common/base/hex.h"
 #include "member/transport/identity.h"
 
 namespace gatehouse::transport {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/hex.h"
 #include "common/web/browsers.h"
 #include "member/transport/answers.h"
 #include "member/transport/message_codec.h"

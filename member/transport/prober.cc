@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <ctime>
 
+#include "common/base/hex.h"
 #include "member/transport/shared.h"
 
 namespace gatehouse::transport {

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/codec/fixed.h"
 #include "common/env/lifetime.h"
 #include "member/transport/answers.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/hex.h"
 #include "member/transport/message_codec.h"
 #include "member/transport/removal.h"
 #include "member/transport/shared.h"

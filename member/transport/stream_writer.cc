@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "member/transport/shared.h"
 
 namespace gatehouse::transport {

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "etcd/usage/report.h"
 
 namespace gatehouse::usage {
@@ -36,7 +37,7 @@ void ClusterTraffic::collect(const std::string& request, Done done) {
                    const uint64_t id = answer.target.addressee.member_id;
                    const membership::Member* member = members->find(id);
                    const bool has_name = member != nullptr && !member->name.empty();
-                   reports.push_back({has_name ? member->name : schema::id_text(id),
+                   reports.push_back({has_name ? member->name : to_hex(id),
                                       traffic_in(std::move(answer.fetched))});
                  }
                  done(std::move(reports));

@@ -1,21 +1,13 @@
 #include "member/wal/segment.h"
 
 #include <algorithm>
-#include <charconv>
-#include <cinttypes>
-#include <cstdio>
+
+#include "common/base/hex.h"
 
 namespace gatehouse::wal {
 namespace {
 
 constexpr size_t kDigits = 16;
-
-std::optional<uint64_t> parse_hex(std::string_view text) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
 
 // The run of segments at the end of `names` from position `first` on.
 Result<std::vector<SegmentName>> without_gap(const std::string& directory,
@@ -32,10 +24,7 @@ Result<std::vector<SegmentName>> without_gap(const std::string& directory,
 }  // namespace
 
 std::string to_string(const SegmentName& name) {
-  char text[2 * kDigits + 8];
-  std::snprintf(text, sizeof text, "%016" PRIx64 "-%016" PRIx64 ".wal", name.sequence,
-                name.first_index);
-  return text;
+  return to_hex(name.sequence, kDigits) + '-' + to_hex(name.first_index, kDigits) + ".wal";
 }
 
 std::optional<SegmentName> parse_segment_name(std::string_view name) {

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/base/prefix.h"
 #include "common/codec/crc32c.h"
 #include "common/codec/fixed.h"
@@ -216,13 +217,8 @@ class Loader {
 }  // namespace
 
 std::string copy_path(std::string_view directory, std::string_view prefix) {
-  constexpr char kDigits[] = "0123456789abcdef";
   const codec::Sha256::Digest digest = codec::sha256(prefix);
-  std::string name;
-  for (size_t i = 0; i < 8; ++i) {
-    name += kDigits[digest[i] >> 4];
-    name += kDigits[digest[i] & 15];
-  }
+  std::string name = bytes_to_hex(std::span(digest).first(8));
   return env::join_path(directory, name.append(kSuffix));
 }
 

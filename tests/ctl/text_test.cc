@@ -1,6 +1,7 @@
 // Text as Go and its libraries write it.
 #include <gtest/gtest.h>
 
+#include "common/base/hex.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/output.h"
@@ -50,8 +51,8 @@ TEST(HumanizeBytes, PowersOfTen) {
 }
 
 TEST(Hex, Widths) {
-  EXPECT_EQ(hex(0x45), "45");
-  EXPECT_EQ(hex16(0x45), "0000000000000045");
+  EXPECT_EQ(to_hex(0x45), "45");
+  EXPECT_EQ(to_hex(0x45, 16), "0000000000000045");
   EXPECT_EQ(hex_padded(0x45), "              45");
 }
 

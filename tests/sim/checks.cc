@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "etcd/key_value.h"
 #include "member/schema/member_json.h"
 #include "tests/sim/trace.h"
@@ -11,7 +12,7 @@ namespace gatehouse::sim {
 
 namespace {
 
-std::string name(raft::NodeId id) { return "member " + schema::id_text(id); }
+std::string name(raft::NodeId id) { return "member " + to_hex(id); }
 
 std::string number(uint64_t value) { return std::to_string(value); }
 
@@ -32,8 +33,8 @@ void Checks::restored(raft::NodeId id, const raft::Restored& restored) {
   }
   if (promised.vote_term == state.term && promised.vote != raft::kNoNode &&
       promised.vote != state.vote) {
-    return fail("durability: " + name(id) + " has forgotten its vote for " +
-                schema::id_text(promised.vote) + " in term " + number(state.term));
+    return fail("durability: " + name(id) + " has forgotten its vote for " + to_hex(promised.vote) +
+                " in term " + number(state.term));
   }
   // A later leader may have cut the log; within the term nobody may.
   const uint64_t last =

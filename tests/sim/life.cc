@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/hex.h"
 #include "member/membership/ids.h"
 #include "member/schema/member_json.h"
 #include "tests/sim/clients.h"
@@ -184,7 +185,7 @@ bool Cluster::agree() {
 std::string Cluster::states() const {
   std::string text;
   for (const std::unique_ptr<Machine>& machine : machines_) {
-    text += "\n  " + machine->identity().name + " " + schema::id_text(machine->identity().id) + " ";
+    text += "\n  " + machine->identity().name + " " + to_hex(machine->identity().id) + " ";
     if (!machine->on()) {
       text += machine->retired() ? "removed" : "off";
       continue;
@@ -198,7 +199,7 @@ std::string Cluster::states() const {
             core.config().to_conf_state().ShortDebugString();
     if (core.role() != raft::Role::kLeader) continue;
     for (const raft::Progress& peer : core.tracker().members()) {
-      text += "\n    " + schema::id_text(peer.id) + ": " + peer.to_string();
+      text += "\n    " + to_hex(peer.id) + ": " + peer.to_string();
     }
   }
   return text;

@@ -1,7 +1,6 @@
 #include "member/backup/s3/protocol.h"
 
 #include <expat.h>
-#include <nettle/base16.h>
 #include <nettle/hmac.h>
 #include <nettle/md5.h>
 
@@ -11,8 +10,10 @@
 #include <ctime>
 #include <utility>
 
+#include "common/base/hex.h"
 #include "common/base/trim.h"
 #include "common/codec/base64.h"
+#include "common/codec/percent.h"
 #include "common/codec/sha256.h"
 #include "member/backup/clock.h"
 
@@ -24,12 +25,6 @@ using Digest = codec::Sha256::Digest;
 constexpr size_t kMaxErrorTextBytes = 500;
 // Some firewalls refuse requests without one.
 constexpr std::string_view kS3UserAgent = "gatehouse";
-
-std::string hex_digest(const Digest& digest) {
-  std::string text(BASE16_ENCODE_LENGTH(digest.size()), '\0');
-  base16_encode_update(text.data(), digest.size(), digest.data());
-  return text;
-}
 
 template <typename Bytes>
 Digest hmac(const Bytes& key, std::string_view text) {
@@ -48,20 +43,6 @@ std::string content_md5(std::string_view body) {
   std::string digest(MD5_DIGEST_SIZE, '\0');
   md5_digest(&context, digest.size(), reinterpret_cast<uint8_t*>(digest.data()));
   return codec::base64_encode(digest);
-}
-
-std::string uri_encode(std::string_view text, std::string_view unescaped = "-._~") {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || unescaped.find(c) != std::string_view::npos) {
-      out += c;
-    } else {
-      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return out;
 }
 
 // Calls `visit` at the end of each element, with its path ("/Error/Code") and its text.
@@ -141,7 +122,7 @@ httpio::OneRequest::Content sign(S3Request request, const S3Endpoint& bucket,
   const std::string time = format_basic_time(now_ms);
   const std::string day = time.substr(0, time.find('T'));
   const std::string scope = day + "/" + region + "/s3/aws4_request";
-  const std::string body_hash = hex_digest(codec::sha256(request.body));
+  const std::string body_hash = bytes_to_hex(codec::sha256(request.body));
   request.headers["host"] = bucket.host;
   // Object Lock requires a checksum, and not all servers support the x-amz-checksum headers.
   if (request.method == "PUT") request.headers["content-md5"] = content_md5(request.body);
@@ -157,11 +138,14 @@ httpio::OneRequest::Content sign(S3Request request, const S3Endpoint& bucket,
   content.headers.add("user-agent", kS3UserAgent);
   content.path = bucket.path;
   if (bucket.path.empty() || !request.key.empty()) {
-    content.path.append("/").append(uri_encode(request.key, "-._~/"));
+    content.path.append("/").append(codec::percent_encode(request.key, "-._~/"));
   }
   std::string query;
   for (const auto& [name, value] : request.query) {
-    query.append(query.empty() ? "" : "&").append(name).append("=").append(uri_encode(value));
+    query.append(query.empty() ? "" : "&")
+        .append(name)
+        .append("=")
+        .append(codec::percent_encode(value));
   }
   std::string canonical = content.method + "\n" + content.path + "\n" + query + "\n";
   if (!query.empty()) content.path += "?" + query;
@@ -176,10 +160,10 @@ httpio::OneRequest::Content sign(S3Request request, const S3Endpoint& bucket,
   Digest key = hmac("AWS4" + credentials.secret_key, day);
   for (const char* part : {region.c_str(), "s3", "aws4_request"}) key = hmac(key, part);
   const Digest signature = hmac(key, "AWS4-HMAC-SHA256\n" + time + "\n" + scope + "\n" +
-                                         hex_digest(codec::sha256(canonical)));
+                                         bytes_to_hex(codec::sha256(canonical)));
   content.headers.add("authorization", "AWS4-HMAC-SHA256 Credential=" + credentials.access_key +
                                            "/" + scope + ", SignedHeaders=" + names +
-                                           ", Signature=" + hex_digest(signature));
+                                           ", Signature=" + bytes_to_hex(signature));
   return content;
 }
 
@@ -230,7 +214,7 @@ S3Error parse_s3_error(const httpio::Response& response, std::string_view token)
   });
   std::erase_if(message, [](unsigned char c) { return std::isprint(c) == 0; });
   redact_token(message, token);
-  redact_token(message, uri_encode(token));
+  redact_token(message, codec::percent_encode(token));
   message.resize(std::min(message.size(), kMaxErrorTextBytes));
   if (response.status / 100 == 3) {
     message += " (redirects to other URLs are not followed; check the endpoint and AWS_REGION)";
@@ -252,8 +236,9 @@ httpio::OneRequest::Content sts_request(const S3Endpoint& sts, const WebIdentity
                                         std::string_view token) {
   std::string form =
       "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=" +
-      uri_encode(identity.session_name.empty() ? "gatehouse" : identity.session_name);
-  form += "&RoleArn=" + uri_encode(identity.role_arn) + "&WebIdentityToken=" + uri_encode(token);
+      codec::percent_encode(identity.session_name.empty() ? "gatehouse" : identity.session_name);
+  form += "&RoleArn=" + codec::percent_encode(identity.role_arn) +
+          "&WebIdentityToken=" + codec::percent_encode(token);
   return {.method = "POST",
           .path = sts.path.empty() ? "/" : sts.path,
           .headers = {{"host", sts.host},

@@ -2,7 +2,7 @@
 gatehouse_library(proxy_templates_render COLD
   SOURCES input.cc nested_instances.cc render.cc
   DEPS common_base proxy_declarations
-  PRIVATE_DEPS common_env common_net mustache proxy_dns_records)
+  PRIVATE_DEPS common_codec common_env common_net mustache proxy_dns_records)
 
 # Files of this host that follow keys and services.
 gatehouse_library(proxy_templates COLD

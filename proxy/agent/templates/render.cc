@@ -12,6 +12,7 @@
 #include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
+#include "common/codec/percent.h"
 #include "common/env/whole_file.h"
 #include "common/net/address.h"
 #include "proxy/agent/templates/nested_instances.h"
@@ -26,20 +27,7 @@ constexpr size_t kMaxSourceBytes = size_t{1024} * 1024;
 
 // The syntax of the file is unknown, so what a service says of itself keeps only the characters
 // that end no word, string or line in any.
-std::string as_one_word(std::string_view text) {
-  constexpr std::string_view kHarmless = "-_.:/=@+";
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string word;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || kHarmless.find(c) != std::string_view::npos) {
-      word += c;
-    } else {
-      word += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return word;
-}
+std::string as_one_word(std::string_view text) { return codec::percent_encode(text, "-_.:/=@+"); }
 
 // Distinct for distinct names, and valid as the name of an HAProxy server.
 std::string as_label(std::string_view name) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "common/base/hex.h"
 #include "common/codec/fixed.h"
 #include "member/transport/message_codec.h"
 #include "tests/member/transport/rig.h"

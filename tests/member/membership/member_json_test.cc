@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/hex.h"
 #include "proto/raft.pb.h"
 
 namespace gatehouse::schema {
@@ -16,8 +17,8 @@ TEST(MemberJson, IsTheRowThatEtcdWrites) {
   EXPECT_EQ(member_json(kCaptured),
             R"({"id":18222915235768097354,"peerURLs":["http://127.0.0.1:22380"],"name":"m1",)"
             R"("clientURLs":["http://127.0.0.1:22379"]})");
-  EXPECT_EQ(id_text(kCaptured.id), "fce4ccdb9802da4a");
-  EXPECT_EQ(id_text(0xa), "a");
+  EXPECT_EQ(to_hex(kCaptured.id), "fce4ccdb9802da4a");
+  EXPECT_EQ(to_hex(0xa), "a");
 }
 
 TEST(MemberJson, LeavesOutWhatIsEmptyButThePeerUrls) {
@@ -116,10 +117,10 @@ TEST(MemberJson, OtherRows) {
 }
 
 TEST(MemberJson, Ids) {
-  EXPECT_EQ(parse_id("fce4ccdb9802da4a"), 0xfce4ccdb9802da4a);
-  EXPECT_EQ(parse_id("FF"), 255u);
+  EXPECT_EQ(parse_hex("fce4ccdb9802da4a"), 0xfce4ccdb9802da4a);
+  EXPECT_EQ(parse_hex("FF"), 255u);
   for (const char* text : {"", "-1", "0x1", "g", "1 ", "10000000000000000"}) {
-    EXPECT_FALSE(parse_id(text)) << text;
+    EXPECT_FALSE(parse_hex(text)) << text;
   }
 }
 

@@ -18,7 +18,6 @@
 // "snapshot ID INDEX BYTES MAGIC", where MAGIC are the 4 bytes that mark a bbolt file.
 #include <unistd.h>
 
-#include <cstdio>
 #include <cstdlib>
 #include <iostream>
 #include <map>
@@ -30,6 +29,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "common/env/entropy.h"
 #include "common/httpio/server.h"
 #include "common/log/log.h"

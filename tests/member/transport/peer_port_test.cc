@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/base/hex.h"
 #include "common/codec/fixed.h"
 #include "member/transport/message_codec.h"
 #include "tests/common/loop/support.h"

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/hex.h"
 #include "member/membership/ids.h"
 #include "member/membership/initial_cluster.h"
 #include "member/schema/member_json.h"
@@ -27,7 +28,7 @@ void replace_members(backend::Backend& database, const std::vector<membership::M
     });
   }
   for (const membership::Member& member : members) {
-    writer.put(Bucket::kMembers, schema::id_text(member.id), schema::member_json(member));
+    writer.put(Bucket::kMembers, to_hex(member.id), schema::member_json(member));
   }
   writer.put(Bucket::kMeta, schema::kConsistentIndex, schema::encode_number(members.size()));
   writer.put(Bucket::kMeta, schema::kTerm, schema::encode_number(kRestoredTerm));
