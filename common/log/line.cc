@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "common/base/duration.h"
+#include "common/codec/rfc3339.h"
 
 namespace gatehouse::log {
 
@@ -21,14 +22,8 @@ std::string_view short_path(const char* file) {
 
 // etcd's form since 3.5, UTC: 2026-11-20T09:54:51.908000Z
 void append_time(Buffer& out, std::chrono::system_clock::time_point time) {
-  const auto micros = std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch());
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(micros);
-  const std::time_t since_epoch = seconds.count();
-  std::tm utc{};
-  gmtime_r(&since_epoch, &utc);
-  fmt::format_to(std::back_inserter(out), "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:06}Z",
-                 utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min,
-                 utc.tm_sec, (micros - seconds).count());
+  append(out, codec::format_rfc3339(
+                  std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch())));
 }
 
 void append_double(Buffer& out, double value) {

@@ -1,20 +1,16 @@
 #include "common/tls/verifier.h"
 
 #include <algorithm>
-#include <array>
 #include <ctime>
 
+#include "common/codec/rfc3339.h"
 #include "common/tls/names.h"
 
 namespace gatehouse::tls {
 namespace {
 
 std::string time_text(int64_t unix_s) {
-  const std::time_t time = unix_s;
-  std::tm parts{};
-  gmtime_r(&time, &parts);
-  std::array<char, 32> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%FT%TZ", &parts)};
+  return codec::format_rfc3339(std::chrono::seconds(unix_s));
 }
 
 }  // namespace

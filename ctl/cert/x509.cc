@@ -6,10 +6,10 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <ctime>
 
+#include "common/codec/rfc3339.h"
 #include "common/tls/credentials.h"
 
 namespace gatehouse::ctl::cert {
@@ -286,12 +286,9 @@ std::string describe(const Certificate& certificate) {
   for (const auto* hosts : {&info.names.ip_addresses, &info.names.dns_names}) {
     for (const std::string& host : *hosts) text.append(std::exchange(separator, ",")).append(host);
   }
-  std::tm utc{};
-  const std::time_t expiry = info.not_after_s;
-  gmtime_r(&expiry, &utc);
-  std::array<char, 32> date{};
-  std::strftime(date.data(), date.size(), "%F", &utc);
-  return text + "; serial " + info.names.serial_hex + "; expires " + date.data();
+  const std::string expiry = codec::format_rfc3339(std::chrono::seconds(info.not_after_s));
+  return text + "; serial " + info.names.serial_hex + "; expires " +
+         expiry.substr(0, expiry.find('T'));
 }
 
 int days_issued_for(const Certificate& certificate) { return whole_days_of(certificate.get()); }

@@ -1,12 +1,12 @@
 #include "etcd/services/records.h"
 
 #include <chrono>
-#include <ctime>
 #include <utility>
 
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
+#include "common/codec/rfc3339.h"
 #include "etcd/services/live_record.h"
 
 namespace gatehouse::etcd {
@@ -165,10 +165,8 @@ std::optional<HostRecord> parse_host_record(std::string_view key, std::string_vi
 }
 
 std::string utc_now() {
-  const std::time_t now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  std::tm fields{};
-  char text[sizeof("2006-01-02T15:04:05Z")];
-  return {text, std::strftime(text, sizeof(text), "%FT%TZ", gmtime_r(&now, &fields))};
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return codec::format_rfc3339(std::chrono::floor<std::chrono::seconds>(now));
 }
 
 std::string service_status_value(const ServiceInstance& instance) {

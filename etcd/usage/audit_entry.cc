@@ -1,8 +1,10 @@
 #include "etcd/usage/audit_entry.h"
 
+#include <chrono>
 #include <ctime>
 
 #include "common/codec/json_writer.h"
+#include "common/codec/rfc3339.h"
 #include "etcd/usage/names.h"
 
 namespace gatehouse::usage {
@@ -10,13 +12,8 @@ namespace {
 
 // RFC 3339 in UTC, with microseconds.
 std::string current_time() {
-  std::timespec now{};
-  std::timespec_get(&now, TIME_UTC);
-  std::tm utc{};
-  gmtime_r(&now.tv_sec, &utc);
-  char seconds[32];
-  std::string text(seconds, std::strftime(seconds, sizeof seconds, "%FT%T.", &utc));
-  return text.append(std::to_string(1'000'000 + now.tv_nsec / 1000), 1) + 'Z';
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return codec::format_rfc3339(std::chrono::floor<std::chrono::microseconds>(now));
 }
 
 }  // namespace

@@ -1,8 +1,7 @@
 #include "etcd/v2keys/node.h"
 
-#include <ctime>
-
 #include "common/codec/json_writer.h"
+#include "common/codec/rfc3339.h"
 #include "etcd/v2keys/lifetime.h"
 
 namespace gatehouse::v2keys {
@@ -11,18 +10,10 @@ namespace {
 
 // RFC 3339 in UTC, without the zeros that end a fraction.
 std::string expiration_text(int64_t ms) {
-  const std::time_t seconds = static_cast<std::time_t>(ms / 1000);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[32];
-  std::string out(text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts));
-  if (const int64_t fraction = ms % 1000; fraction != 0) {
-    std::string digits = std::to_string(1000 + fraction);
-    digits.front() = '.';
-    while (digits.back() == '0') digits.pop_back();
-    out += digits;
-  }
-  return out + 'Z';
+  std::string text = codec::format_rfc3339(std::chrono::milliseconds(ms));
+  text.erase(text.find_last_not_of("0Z") + 1);
+  if (text.ends_with('.')) text.pop_back();
+  return text + 'Z';
 }
 
 void write_node(codec::JsonWriter& json, const Node& node, int64_t now_ms) {

@@ -1,9 +1,9 @@
 #include "member/api/request_log.h"
 
 #include <chrono>
-#include <cstdio>
 #include <ctime>
 
+#include "common/codec/rfc3339.h"
 #include "member/replica/slow_log.h"
 
 namespace gatehouse::api {
@@ -11,16 +11,8 @@ namespace gatehouse::api {
 namespace {
 
 std::string time_text(std::chrono::system_clock::time_point time) {
-  const auto us =
-      std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();
-  const auto seconds = static_cast<time_t>(us / 1'000'000);
-  tm parts{};
-  gmtime_r(&seconds, &parts);
-  char day[32];
-  std::strftime(day, sizeof(day), "%Y-%m-%dT%H:%M:%S", &parts);
-  char text[48];
-  std::snprintf(text, sizeof(text), "%s.%06dZ", day, static_cast<int>(us % 1'000'000));
-  return text;
+  return codec::format_rfc3339(
+      std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch()));
 }
 
 }  // namespace

@@ -1,26 +1,13 @@
 #include "member/backup/clock.h"
 
-#include <google/protobuf/util/time_util.h>
-
 #include <algorithm>
 #include <chrono>
 #include <ctime>
 
 #include "common/base/trim.h"
+#include "common/codec/rfc3339.h"
 
 namespace gatehouse::backup {
-namespace {
-
-// "2026-03-01T12:00:00"
-std::string format_seconds(uint64_t time_ms) {
-  const auto seconds = static_cast<time_t>(time_ms / 1000);
-  tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[64];
-  return {text, std::strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &parts)};
-}
-
-}  // namespace
 
 uint64_t wall_clock_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -28,17 +15,16 @@ uint64_t wall_clock_ms() {
 }
 
 std::string format_time(uint64_t time_ms) {
-  return format_seconds(time_ms) + "." + std::to_string(1000 + time_ms % 1000).substr(1) + "Z";
+  return codec::format_rfc3339(std::chrono::milliseconds(time_ms));
 }
 
 std::string format_basic_time(uint64_t time_ms) {
-  std::string text = format_seconds(time_ms);
+  std::string text = codec::format_rfc3339(std::chrono::seconds(time_ms / 1000));
   std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
-  return text + "Z";
+  return text;
 }
 
 std::optional<uint64_t> parse_time(std::string_view text) {
-  using google::protobuf::util::TimeUtil;
   constexpr size_t kDateLength = 10;
   text = trim(text);
   const size_t zone_start = text.find_first_of("+-ZU", kDateLength);
@@ -50,9 +36,9 @@ std::optional<uint64_t> parse_time(std::string_view text) {
   std::string normal = std::string(trim(text.substr(0, zone_start))) + zone;
   std::replace(normal.begin(), normal.end(), ' ', 'T');
   std::replace(normal.begin(), normal.end(), ',', '.');  // as `date -Ins` prints it
-  google::protobuf::Timestamp time;
-  if (!TimeUtil::FromString(normal, &time) || time.seconds() < 0) return std::nullopt;
-  return static_cast<uint64_t>(TimeUtil::TimestampToMilliseconds(time));
+  const std::optional<std::chrono::nanoseconds> time = codec::parse_rfc3339(normal);
+  if (!time) return std::nullopt;
+  return static_cast<uint64_t>(*time / std::chrono::milliseconds(1));
 }
 
 }  // namespace gatehouse::backup

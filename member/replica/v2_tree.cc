@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
-#include <ctime>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "common/codec/json_writer.h"
 #include "common/codec/proto_fields.h"
+#include "common/codec/rfc3339.h"
 #include "etcd/transcode/json_cursor.h"
 #include "member/snap/snap.h"
 #include "member/wal/log.h"
@@ -32,31 +31,9 @@ bool each_name(std::string_view path, const With& with) {
   return true;
 }
 
-// RFC 3339, which Go writes with up to nine decimals and the offset of the server's zone. Its zero
-// time, the year 1, is "never".
-int64_t unix_ns(const std::string& text) {
-  std::tm parts{};
-  int read = 0;
-  if (std::sscanf(text.c_str(), "%4d-%2d-%2dT%2d:%2d:%2d%n", &parts.tm_year, &parts.tm_mon,
-                  &parts.tm_mday, &parts.tm_hour, &parts.tm_min, &parts.tm_sec, &read) != 6 ||
-      parts.tm_year < 1970) {
-    return 0;
-  }
-  parts.tm_year -= 1900;
-  parts.tm_mon -= 1;
-  const char* at = text.c_str() + read;
-  int64_t fraction = 0;
-  if (*at == '.') {
-    int64_t unit = 1'000'000'000;
-    for (++at; *at >= '0' && *at <= '9'; ++at) fraction += (unit /= 10) * (*at - '0');
-  }
-  int hours = 0;
-  int minutes = 0;
-  int64_t offset_s = 0;
-  if ((*at == '+' || *at == '-') && std::sscanf(at + 1, "%2d:%2d", &hours, &minutes) == 2) {
-    offset_s = (*at == '-' ? -1 : 1) * (int64_t{hours} * 3600 + int64_t{minutes} * 60);
-  }
-  return (int64_t{timegm(&parts)} - offset_s) * 1'000'000'000 + fraction;
+// Go's zero time, in the year 1, means "never".
+int64_t unix_ns(std::string_view text) {
+  return codec::parse_rfc3339(text).value_or(std::chrono::nanoseconds(0)).count();
 }
 
 void read_v2_index(JsonCursor& cursor, uint64_t& index) {
@@ -78,7 +55,7 @@ bool read_node(JsonCursor& cursor, int depth, V2Tree::Node& node) {
     if (field == "Value" && next == '"') {
       if (cursor.read_string(text)) node.value = text.text(scratch);
     } else if (field == "ExpireTime" && next == '"') {
-      if (cursor.read_string(text)) node.ends_ns = unix_ns(std::string(text.text(scratch)));
+      if (cursor.read_string(text)) node.ends_ns = unix_ns(text.text(scratch));
     } else if (field == "ModifiedIndex" && next >= '0' && next <= '9') {
       read_v2_index(cursor, node.modified);
     } else if (field == "Children" && next == '{') {
@@ -97,19 +74,10 @@ bool read_node(JsonCursor& cursor, int depth, V2Tree::Node& node) {
   return !cursor.failed();
 }
 
-std::string expire_time(int64_t ns) {
-  constexpr int64_t kSecond = 1'000'000'000;
-  const auto seconds = static_cast<std::time_t>(ns / kSecond);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[32];
-  const size_t size = std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.", &parts);
-  return std::string(text, size) + std::to_string(kSecond + ns % kSecond).substr(1) + "Z";
-}
-
 void write_node(codec::JsonWriter& json, const V2Tree::Node& node) {
   json.begin_object().field("Value", node.value);
-  if (node.ends_ns != 0) json.field("ExpireTime", expire_time(node.ends_ns));
+  if (node.ends_ns != 0)
+    json.field("ExpireTime", codec::format_rfc3339(std::chrono::nanoseconds(node.ends_ns)));
   if (node.directory) {
     json.key("Children").begin_object();
     for (const auto& [name, child] : node.children) write_node(json.key(name), child);
