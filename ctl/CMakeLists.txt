@@ -25,7 +25,7 @@ gatehouse_library(ctl
           commands/single_members.cc
   CATCHING_SOURCES offline/migrate_directory.cc
   DEPS common_base common_tls etcd_client etcd_usage_report proto_etcd
-  PRIVATE_DEPS common_codec common_decompressor common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
+  PRIVATE_DEPS common_archive_format common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
                etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
                member_replica member_schema member_snap member_url_lookup member_wal PkgConfig::openssl rapidjson Threads::Threads)
 # changes, export, import and rollback are compiled as a unit of their own.

@@ -2,7 +2,6 @@
 
 #define ZLIB_CONST
 #include <zlib.h>
-#include <zstd.h>
 
 #include <algorithm>
 
@@ -31,51 +30,12 @@ class Decompressor::Gzip final : public Decompressor {
   z_stream zlib_{};
 };
 
-class Decompressor::Zstd final : public Decompressor {
- public:
-  Zstd() { CHECK(context_ != nullptr); }
-  ~Zstd() override { ZSTD_freeDCtx(context_); }
-
- private:
-  Result<Step> step(std::string_view input, std::string& output) override {
-    ZSTD_inBuffer in{input.data(), input.size(), 0};
-    ZSTD_outBuffer out{output.data(), output.size(), 0};
-    const size_t code = ZSTD_decompressStream(context_, &out, &in);
-    if (ZSTD_isError(code) != 0) return Status(StatusCode::kDataLoss, ZSTD_getErrorName(code));
-    return Step{in.pos, out.pos, code == 0};
-  }
-
-  ZSTD_DCtx* const context_ = ZSTD_createDCtx();
-};
-
-std::string_view archive_format(std::string_view head) {
-  struct Signature {
-    std::string_view format;
-    std::string_view magic;
-    size_t offset = 0;
-  };
-  static constexpr Signature kSignatures[] = {
-      {"tar", "ustar", 257},       {"gzip", "\x1f\x8b"}, {"zstd", "\x28\xb5\x2f\xfd"},
-      {"zstd", "\x2a\x4d\x18", 1},  // a skippable frame, with which pzstd starts
-      {"zip", "PK\x03\x04"},       {"xz", "\3757zXZ"},   {"bzip2", "BZh"},
-      {"lz4", "\x04\x22\x4d\x18"}, {"7z", "7z\xbc\xaf"}, {"rar", "Rar!"},
-  };
-  for (const Signature& each : kSignatures) {
-    if (head.size() > each.offset && head.substr(each.offset).starts_with(each.magic))
-      return each.format;
-  }
-  return "";
-}
-
-std::unique_ptr<Decompressor> Decompressor::create(std::string_view format) {
-  if (format == "gzip") return std::make_unique<Gzip>();
-  if (format == "zstd") return std::make_unique<Zstd>();
-  return nullptr;
-}
+std::unique_ptr<Decompressor> Decompressor::gzip() { return std::make_unique<Gzip>(); }
 
 Status Decompressor::feed(std::string_view input, const Sink& sink) {
   constexpr size_t kStepBytes = size_t{128} << 10;
-  std::string output(kStepBytes, '\0');
+  constexpr size_t kMinStepBytes = size_t{4} << 10;
+  std::string output(std::clamp(4 * input.size(), kMinStepBytes, kStepBytes), '\0');
   bool has_output = false;
   while (true) {
     // Tapes and block copies pad a file with zeros.

@@ -10,17 +10,11 @@
 
 namespace gatehouse::codec {
 
-inline constexpr size_t kArchiveHeadBytes = 512;
-
-// "gzip", "zip", "tar" and so on for a file that starts with `head`; "" if it is not recognized.
-std::string_view archive_format(std::string_view head);
-
 class Decompressor {
  public:
   using Sink = std::function<Status(std::string_view bytes)>;
 
-  // Null unless the format is "gzip" or "zstd".
-  static std::unique_ptr<Decompressor> create(std::string_view format);
+  static std::unique_ptr<Decompressor> gzip();
   virtual ~Decompressor() = default;
 
   // Returns the sink's error, or DataLoss. Must not be called again after an error.
@@ -28,14 +22,15 @@ class Decompressor {
   // False if the input so far is truncated.
   bool complete() const { return complete_; }
 
- private:
+ protected:
   struct Step {
     size_t consumed = 0;
     size_t produced = 0;
     bool end_of_frame = false;
   };
+
+ private:
   class Gzip;
-  class Zstd;
 
   virtual Result<Step> step(std::string_view input, std::string& output) = 0;
 

@@ -6,14 +6,14 @@
 #include <string_view>
 #include <vector>
 
+#include "common/codec/json_value.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
 #include "etcd/services/listing.h"
-#include "etcd/transcode/json_value.h"
 
 namespace gatehouse::ctl {
 
-using transcode::JsonValue;
+using codec::JsonValue;
 
 class LocalProxy {
  public:

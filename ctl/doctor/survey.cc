@@ -12,6 +12,7 @@
 
 #include "common/base/check.h"
 #include "common/base/hex.h"
+#include "common/codec/json_value.h"
 #include "common/net/address.h"
 #include "ctl/cli/go_text.h"
 #include "ctl/client/http_get.h"
@@ -19,7 +20,6 @@
 #include "ctl/doctor/diagnosis.h"
 #include "ctl/doctor/in_parallel.h"
 #include "etcd/history.h"
-#include "etcd/transcode/json_value.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/ui/members.h"
 
@@ -153,13 +153,13 @@ uint64_t committed_for(const SurveyedMember& member, const std::vector<SurveyedM
 }
 
 // The entries of the body that etcd/ui/members.h describes.
-std::vector<transcode::JsonValue> relayed_entries(const std::string& body) {
-  const auto page = transcode::JsonValue::parse_object(body);
-  return page.ok() ? (*page)["members"].elements() : std::vector<transcode::JsonValue>();
+std::vector<codec::JsonValue> relayed_entries(const std::string& body) {
+  const auto page = codec::JsonValue::parse_object(body);
+  return page.ok() ? (*page)["members"].elements() : std::vector<codec::JsonValue>();
 }
 
 // Takes the status and the history from an entry, if it is about this member.
-void adopt_relayed(const transcode::JsonValue& entry, SurveyedMember& member) {
+void adopt_relayed(const codec::JsonValue& entry, SurveyedMember& member) {
   etcdserverpb::StatusResponse status;
   const Result<std::string> bytes =
       transcode::Transcoder().json_to_proto(status, entry["status"].raw());
@@ -172,7 +172,7 @@ void adopt_relayed(const transcode::JsonValue& entry, SurveyedMember& member) {
 
 // The member's own client URL, if a proxy has added it to this body.
 std::string relayed_url(const std::string& body, const SurveyedMember& member) {
-  for (const transcode::JsonValue& entry : relayed_entries(body)) {
+  for (const codec::JsonValue& entry : relayed_entries(body)) {
     if (entry["id"].text() == std::to_string(member.id)) return entry["url"].text();
   }
   return "";

@@ -8,6 +8,7 @@
 #include "common/base/hex.h"
 #include "common/base/plain_text.h"
 #include "common/base/trim.h"
+#include "common/codec/json_value.h"
 #include "ctl/cli/findings.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/http_get.h"
@@ -19,7 +20,6 @@
 #include "ctl/doctor/metrics_page.h"
 #include "ctl/offline/data_directory.h"
 #include "etcd/errors.h"
-#include "etcd/transcode/json_value.h"
 #include "member/membership/release.h"
 #include "member/options/options.h"
 #include "member/options/version.h"
@@ -40,7 +40,7 @@ std::string short_release(const Release& release) {
 
 // {"cmdline":["etcd","--name=a"],…}: what the process was started with.
 std::vector<std::string> command_line_in(const std::string& variables) {
-  const auto page = transcode::JsonValue::parse_object(variables);
+  const auto page = codec::JsonValue::parse_object(variables);
   return page.ok() ? (*page)["cmdline"].texts() : std::vector<std::string>();
 }
 

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "common/codec/decompressor.h"
+#include "common/codec/archive_format.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/file_error.h"
 #include "ctl/cli/progress.h"
@@ -32,14 +32,14 @@ Result<bool> is_compressed_snapshot(const env::File& file) {
   const Result<std::string> format = read_archive_format(file);
   GATEHOUSE_RETURN_IF_ERROR(format.status());
   if (format->empty()) return false;
-  if (codec::Decompressor::create(*format) != nullptr) return true;
+  if (codec::decompressor_for(*format) != nullptr) return true;
   return unsupported_archive(file, *format);
 }
 
 Status decompress_snapshot(const env::File& from, env::File& to) {
   const Result<std::string> format = read_archive_format(from);
   GATEHOUSE_RETURN_IF_ERROR(format.status());
-  const auto decompressor = codec::Decompressor::create(*format);
+  const auto decompressor = codec::decompressor_for(*format);
   if (decompressor == nullptr) return unavailable(from.path() + " changed while it was read");
   const Result<uint64_t> size = from.size();
   GATEHOUSE_RETURN_IF_ERROR(size.status());

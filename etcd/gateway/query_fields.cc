@@ -7,13 +7,13 @@
 #include "common/base/ascii.h"
 #include "common/base/prefix.h"
 #include "common/codec/base64.h"
+#include "common/codec/json_value.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/proto_fields.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
 #include "etcd/transcode/json_input.h"
-#include "etcd/transcode/json_value.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::gateway {
@@ -92,7 +92,7 @@ Status check_body_fields(const google::protobuf::Descriptor& type, std::string_v
   if (json.find_first_not_of(" \t\r\n") == std::string_view::npos) return Status();
   Status unknown;
   const Status parsed =
-      transcode::JsonValue::visit_object(json, [&](std::string_view name, const auto&) {
+      codec::JsonValue::visit_object(json, [&](std::string_view name, const auto&) {
         if (!unknown.ok() || transcode::find_field(type, name) != nullptr) return;
         const bool put = &type == etcdserverpb::PutRequest::descriptor();
         unknown =

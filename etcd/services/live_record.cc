@@ -8,7 +8,7 @@
 namespace gatehouse::etcd {
 namespace {
 
-using transcode::JsonValue;
+using codec::JsonValue;
 
 // The limits of RFC 1035, which the text of an IP address also meets.
 bool fits_dns(std::string_view host) {

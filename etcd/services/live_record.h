@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "common/base/status.h"
-#include "etcd/transcode/json_value.h"
+#include "common/codec/json_value.h"
 
 namespace gatehouse::etcd {
 
@@ -47,6 +47,6 @@ struct LiveRecord {
 Status read_live_record(std::string_view value, LiveRecord& record);
 
 // The members of a "meta" object that are strings.
-std::map<std::string, std::string> read_meta(const transcode::JsonValue& object);
+std::map<std::string, std::string> read_meta(const codec::JsonValue& object);
 
 }  // namespace gatehouse::etcd

@@ -12,7 +12,7 @@
 namespace gatehouse::etcd {
 namespace {
 
-using transcode::JsonValue;
+using codec::JsonValue;
 
 constexpr std::string_view kMarkerSuffix = "#keep";
 

@@ -3,12 +3,10 @@ gatehouse_library(etcd_transcode SOURCES
   envelope.cc
   headers.cc
   integer_text.cc
-  json_cursor.cc
   json_input.cc
   json_output.cc
   json_splitter.cc
   json_stream.cc
-  json_value.cc
   route_table.cc
   transcoder.cc
   wire_walker.cc

@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "etcd/transcode/json_cursor.h"
+#include "common/codec/json_cursor.h"
 
 namespace gatehouse::transcode {
 namespace {
@@ -19,7 +19,7 @@ bool push_digit(uint64_t& value, unsigned digit) {
 
 IntegerText parse_integer(std::string_view text) {
   using Kind = IntegerText::Kind;
-  JsonCursor cursor(text);
+  codec::JsonCursor cursor(text);
   std::string_view number;
   if (text.empty() || !cursor.read_number(number) || number != text) return {};
 

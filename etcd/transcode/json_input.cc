@@ -4,10 +4,10 @@
 
 #include "common/base/check.h"
 #include "common/base/utf8.h"
+#include "common/codec/json_cursor.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/transcode/base64_text.h"
 #include "etcd/transcode/integer_text.h"
-#include "etcd/transcode/json_cursor.h"
 
 namespace gatehouse::transcode {
 namespace {
@@ -51,7 +51,7 @@ class Reader {
     uint64_t fields_seen = 0;
     uint64_t oneofs_seen = 0;
     bool first = true;
-    JsonString name;
+    codec::JsonString name;
     while (cursor_.next_member(first, name)) {
       const FieldDescriptor* field = find_field(type, name.text(scratch_));
       if (field == nullptr) {
@@ -128,7 +128,7 @@ class Reader {
   }
 
   bool read_text(const FieldDescriptor& field) {
-    JsonString quoted;
+    codec::JsonString quoted;
     if (!cursor_.read_string(quoted)) return false;
     std::string_view text = quoted.text(scratch_);
     std::string bytes;
@@ -143,7 +143,7 @@ class Reader {
   // Bytes that are what the string says, or base64 in an object of its own.
   bool read_plain(const FieldDescriptor& field) {
     constexpr std::string_view kForms = "must be a string, or {\"base64\":\"…\"}";
-    JsonString quoted;
+    codec::JsonString quoted;
     if (cursor_.peek() == '"') {
       if (!cursor_.read_string(quoted)) return false;
       const std::string_view text = quoted.text(scratch_);
@@ -161,7 +161,7 @@ class Reader {
   }
 
   bool read_enum_name(const FieldDescriptor& field) {
-    JsonString name;
+    codec::JsonString name;
     if (!cursor_.read_string(name)) return false;
     const EnumValueDescriptor* value =
         field.enum_type()->FindValueByName(std::string(name.text(scratch_)));
@@ -183,7 +183,7 @@ class Reader {
     const int next = cursor_.peek();
     std::string_view number;
     if (next == '"') {
-      JsonString quoted;
+      codec::JsonString quoted;
       if (!cursor_.read_string(quoted)) return false;
       number = quoted.text(scratch_);
     } else if (next == '-' || (next >= '0' && next <= '9')) {
@@ -236,7 +236,7 @@ class Reader {
   }
 
   std::string_view text_;
-  JsonCursor cursor_;
+  codec::JsonCursor cursor_;
   std::string& out_;
   const BytesAs bytes_;
   std::string scratch_;  // of strings with escapes

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/limit.h"
+#include "common/codec/json_cursor.h"
 
 namespace gatehouse::transcode {
 
@@ -28,9 +29,9 @@ Result<bool> JsonSplitter::next(std::string_view& input, std::string& value) {
     } else if (c == '"') {
       in_string_ = true;
     } else if (c == '{' || c == '[') {
-      if (++depth_ > kMaxJsonDepth) {
+      if (++depth_ > codec::kMaxJsonDepth) {
         count_reached(Limit::kJsonDepth);
-        return invalid_argument("JSON: more than " + std::to_string(kMaxJsonDepth) +
+        return invalid_argument("JSON: more than " + std::to_string(codec::kMaxJsonDepth) +
                                 " objects and arrays within each other");
       }
     } else if (c == '}' || c == ']') {

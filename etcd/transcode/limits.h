@@ -9,8 +9,4 @@ namespace gatehouse::transcode {
 // MiB of base64. Answers the client that sends one endless string.
 inline constexpr size_t kDefaultMaxJsonBytes = 4 * 1024 * 1024;
 
-// Objects and arrays within each other. A nested transaction takes three. Answers "[[[[[[…":
-// readers recurse this deep.
-inline constexpr int kMaxJsonDepth = 100;
-
 }  // namespace gatehouse::transcode

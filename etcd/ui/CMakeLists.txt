@@ -10,5 +10,5 @@ add_custom_command(OUTPUT ${page_source}
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} VERBATIM)
 
 gatehouse_library(etcd_ui COLD SOURCES member_urls.cc members.cc page.cc ${page_source} DEPS common_web etcd
-  PRIVATE_DEPS common_codec etcd_transcode proto_etcd)
+  PRIVATE_DEPS common_codec proto_etcd)
 target_include_directories(etcd_ui PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

@@ -3,15 +3,15 @@
 #include <algorithm>
 
 #include "common/base/hex.h"
+#include "common/codec/json_value.h"
 #include "common/codec/json_writer.h"
 #include "common/http/fields.h"
-#include "etcd/transcode/json_value.h"
 #include "proto/rpc.pb.h"
 
 namespace gatehouse::ui {
 namespace {
 
-using transcode::JsonValue;
+using codec::JsonValue;
 
 bool describes(const JsonValue& entry, const etcdserverpb::Member& member) {
   if (entry["status"]["header"]["member_id"].text() == std::to_string(member.id())) return true;

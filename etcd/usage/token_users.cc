@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "common/codec/base64.h"
-#include "etcd/transcode/json_cursor.h"
+#include "common/codec/json_cursor.h"
 
 namespace gatehouse::usage {
 namespace {
@@ -15,8 +15,8 @@ std::optional<std::string> web_token_user(std::string_view token) {
   const Result<std::string> claims =
       codec::base64_decode(token.substr(first + 1, last - first - 1), codec::Base64Alphabet::kUrl);
   if (!claims.ok()) return std::nullopt;
-  transcode::JsonCursor cursor(*claims);
-  transcode::JsonString text;
+  codec::JsonCursor cursor(*claims);
+  codec::JsonString text;
   std::string scratch;
   if (!cursor.take('{')) return std::nullopt;
   for (bool first_member = true; cursor.next_member(first_member, text);) {

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "common/base/hex.h"
+#include "common/codec/json_value.h"
 #include "common/codec/json_writer.h"
 #include "common/rpc/typed.h"
 #include "etcd/client/methods.h"
-#include "etcd/transcode/json_value.h"
 #include "etcd/v2keys/conversation.h"
 #include "proto/rpc.pb.h"
 
@@ -55,10 +55,10 @@ std::string member_text(const Member& member) {
 
 // {"peerURLs":["http://10.0.0.10:2380"]}; nothing where it has none, or is no JSON.
 std::vector<std::string> read_peer_urls(std::string_view json) {
-  const auto body = transcode::JsonValue::parse_object(std::string(json));
+  const auto body = codec::JsonValue::parse_object(std::string(json));
   if (!body.ok()) return {};
   std::vector<std::string> urls;
-  for (const transcode::JsonValue& url : (*body)["peerURLs"].elements()) {
+  for (const codec::JsonValue& url : (*body)["peerURLs"].elements()) {
     if (!url.is_string()) return {};
     urls.push_back(url.text());
   }

@@ -5,17 +5,17 @@
 
 #include "common/base/hex.h"
 #include "common/base/utf8.h"
+#include "common/codec/json_cursor.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/varint.h"
-#include "etcd/transcode/json_cursor.h"
 #include "member/membership/version.h"
 
 namespace gatehouse::membership {
 namespace {
 
+using codec::JsonCursor;
+using codec::JsonString;
 using codec::JsonWriter;
-using transcode::JsonCursor;
-using transcode::JsonString;
 
 constexpr std::string_view kMembersPath = "/0/members/";
 constexpr std::string_view kRemovedPath = "/0/removed_members/";

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "etcd/transcode/json_value.h"
+#include "common/codec/json_value.h"
 
 namespace gatehouse::member {
 
@@ -11,7 +11,7 @@ namespace {
 
 // The text of this name in an object; "" where it has none.
 Result<std::string> text_of(std::string_view json, std::string_view name) {
-  const auto object = transcode::JsonValue::parse_object(std::string(json));
+  const auto object = codec::JsonValue::parse_object(std::string(json));
   if (!object.ok()) return object.status();
   return (*object)[name].text();
 }

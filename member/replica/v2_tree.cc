@@ -6,18 +6,18 @@
 #include <utility>
 #include <vector>
 
+#include "common/codec/json_cursor.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/proto_fields.h"
 #include "common/codec/rfc3339.h"
-#include "etcd/transcode/json_cursor.h"
 #include "member/snap/snap.h"
 #include "member/wal/log.h"
 
 namespace gatehouse::replica {
 namespace {
 
-using transcode::JsonCursor;
-using transcode::JsonString;
+using codec::JsonCursor;
+using codec::JsonString;
 
 // Calls `with` for each name of a path.
 template <typename With>

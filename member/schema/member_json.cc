@@ -3,16 +3,16 @@
 #include <charconv>
 
 #include "common/base/utf8.h"
+#include "common/codec/json_cursor.h"
 #include "common/codec/json_writer.h"
-#include "etcd/transcode/json_cursor.h"
 #include "proto/raft.pb.h"
 
 namespace gatehouse::schema {
 namespace {
 
+using codec::JsonCursor;
+using codec::JsonString;
 using codec::JsonWriter;
-using transcode::JsonCursor;
-using transcode::JsonString;
 
 // Go folds case when it looks for a field.
 bool names(std::string_view text, std::string_view field) {

@@ -2,8 +2,8 @@
 
 #include "common/base/saved_text.h"
 #include "common/base/utf8.h"
+#include "common/codec/json_value.h"
 #include "common/codec/json_writer.h"
-#include "etcd/transcode/json_value.h"
 
 namespace gatehouse::registration {
 
@@ -19,9 +19,9 @@ std::string record_value(std::string_view address, std::string_view host_name) {
 }
 
 std::optional<std::string> record_address(std::string_view value) {
-  const auto record = transcode::JsonValue::parse_object(utf8_of_saved_text(value));
+  const auto record = codec::JsonValue::parse_object(utf8_of_saved_text(value));
   if (!record.ok()) return std::nullopt;
-  const transcode::JsonValue address = (*record)["Addr"];
+  const codec::JsonValue address = (*record)["Addr"];
   if (!address.is_string() || address.text().empty() || !is_utf8(address.raw()))
     return std::nullopt;
   return address.text();

@@ -5,7 +5,6 @@ gatehouse_test(test_etcd_transcode SOURCES
   json_input_test.cc
   json_output_test.cc
   json_splitter_test.cc
-  json_value_test.cc
   random_json_test.cc
   recorded_answers_test.cc
   route_table_test.cc

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/codec/json_cursor.h"
 #include "proto/rpc.pb.h"
 #include "tests/etcd/transcode/transcode_testing.h"
 
@@ -343,10 +344,11 @@ TEST(JsonInput, DepthIsBounded) {
   EXPECT_EQ(read_code<TxnRequest>(nested(open, "{}", "}]}", 20'000)), kBad);
 
   const auto lists = [](int times) { return "{\"bogus\":" + nested("[", "", "]", times) + "}"; };
-  EXPECT_EQ(read_code<RangeRequest>(lists(kMaxJsonDepth - 1)), StatusCode::kOk);
-  EXPECT_EQ(read_code<RangeRequest>(lists(kMaxJsonDepth)), kBad);
-  EXPECT_EQ(read_code<RangeRequest>(nested("{\"a\":", "1", "}", kMaxJsonDepth)), StatusCode::kOk);
-  EXPECT_EQ(read_code<RangeRequest>(nested("{\"a\":", "1", "}", kMaxJsonDepth + 1)), kBad);
+  EXPECT_EQ(read_code<RangeRequest>(lists(codec::kMaxJsonDepth - 1)), StatusCode::kOk);
+  EXPECT_EQ(read_code<RangeRequest>(lists(codec::kMaxJsonDepth)), kBad);
+  EXPECT_EQ(read_code<RangeRequest>(nested("{\"a\":", "1", "}", codec::kMaxJsonDepth)),
+            StatusCode::kOk);
+  EXPECT_EQ(read_code<RangeRequest>(nested("{\"a\":", "1", "}", codec::kMaxJsonDepth + 1)), kBad);
   EXPECT_EQ(read_code<RangeRequest>(lists(1'000'000)), kBad);
   EXPECT_EQ(read_code<RangeRequest>(std::string(1'000'000, '[')), kBad);
   EXPECT_EQ(read_code<RangeRequest>("{\"a\":" + std::string(1'000'000, '[')), kBad);

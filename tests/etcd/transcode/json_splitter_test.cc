@@ -5,6 +5,7 @@
 #include <random>
 #include <vector>
 
+#include "common/codec/json_cursor.h"
 #include "tests/common/seed.h"
 
 namespace gatehouse::transcode {
@@ -93,8 +94,8 @@ TEST(JsonSplitter, DepthIsBounded) {
     return "{\"a\":" + std::string(static_cast<size_t>(times), '[') +
            std::string(static_cast<size_t>(times), ']') + "}";
   };
-  EXPECT_EQ(split(lists(kMaxJsonDepth - 1), 3), Values({lists(kMaxJsonDepth - 1)}));
-  EXPECT_EQ(split(lists(kMaxJsonDepth), 3),
+  EXPECT_EQ(split(lists(codec::kMaxJsonDepth - 1), 3), Values({lists(codec::kMaxJsonDepth - 1)}));
+  EXPECT_EQ(split(lists(codec::kMaxJsonDepth), 3),
             Values({"!InvalidArgument: JSON: more than 100 objects and arrays within each other"}));
 }
 

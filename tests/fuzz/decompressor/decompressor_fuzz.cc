@@ -2,13 +2,13 @@
 #include <cstdint>
 #include <optional>
 
-#include "common/codec/decompressor.h"
+#include "common/codec/archive_format.h"
 
 namespace gatehouse::codec {
 namespace {
 
 std::optional<std::string> decompress(std::string_view input, size_t split) {
-  const auto decompressor = Decompressor::create(archive_format(input));
+  const auto decompressor = decompressor_for(archive_format(input));
   if (decompressor == nullptr) return std::nullopt;
   std::string output;
   const auto append = [&output](std::string_view bytes) {

@@ -6,5 +6,5 @@ gatehouse_fuzz(fuzz_json_splitter SOURCES json_splitter_fuzz.cc DEPS etcd_transc
 gatehouse_fuzz(fuzz_json_stream SOURCES json_stream_fuzz.cc DEPS etcd_transcode)
 gatehouse_fuzz(fuzz_query_fields SOURCES query_fields_fuzz.cc DEPS etcd_gateway
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus_query)
-gatehouse_fuzz(fuzz_json_value SOURCES json_value_fuzz.cc DEPS etcd_transcode
+gatehouse_fuzz(fuzz_json_value SOURCES json_value_fuzz.cc DEPS common_codec
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus_json)

@@ -3,11 +3,11 @@
 #include <string>
 
 #include "common/base/check.h"
-#include "etcd/transcode/json_value.h"
+#include "common/codec/json_value.h"
 
 namespace {
 
-using gatehouse::transcode::JsonValue;
+using gatehouse::codec::JsonValue;
 
 void read_all(const JsonValue& value) {
   CHECK(value.text().size() <= value.raw().size());

@@ -15,7 +15,7 @@
 
 #include "common/base/result.h"
 
-namespace gatehouse::transcode {
+namespace gatehouse::codec {
 
 class JsonCursor;
 
@@ -62,4 +62,4 @@ class JsonValue {
   std::string_view raw_ = "null";
 };
 
-}  // namespace gatehouse::transcode
+}  // namespace gatehouse::codec

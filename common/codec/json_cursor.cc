@@ -1,4 +1,4 @@
-#include "etcd/transcode/json_cursor.h"
+#include "common/codec/json_cursor.h"
 
 #include <array>
 #include <cstdint>
@@ -6,9 +6,8 @@
 #include "common/base/ascii.h"
 #include "common/base/limit.h"
 #include "common/base/utf8.h"
-#include "etcd/transcode/limits.h"
 
-namespace gatehouse::transcode {
+namespace gatehouse::codec {
 namespace {
 
 bool is_space(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
@@ -244,4 +243,4 @@ bool JsonCursor::skip_value(int depth) {
   }
 }
 
-}  // namespace gatehouse::transcode
+}  // namespace gatehouse::codec

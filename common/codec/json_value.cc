@@ -1,10 +1,10 @@
-#include "etcd/transcode/json_value.h"
+#include "common/codec/json_value.h"
 
 #include "common/base/ascii.h"
 #include "common/base/trim.h"
-#include "etcd/transcode/json_cursor.h"
+#include "common/codec/json_cursor.h"
 
-namespace gatehouse::transcode {
+namespace gatehouse::codec {
 
 Result<JsonValue> JsonValue::parse_object(std::string text) {
   GATEHOUSE_RETURN_IF_ERROR(visit_object(text, [](std::string_view, const JsonValue&) {}));
@@ -76,4 +76,4 @@ std::string JsonValue::text() const {
 
 int64_t JsonValue::integer() const { return ascii::parse_integer<int64_t>(text()).value_or(0); }
 
-}  // namespace gatehouse::transcode
+}  // namespace gatehouse::codec

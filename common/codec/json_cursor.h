@@ -1,7 +1,7 @@
 // Reads JSON text token by token, by the letter of RFC 8259. (protobuf's parser also takes single
 // quotes, names without quotes, trailing commas and raw control characters; etcd's refuses them.)
 //
-// UTF-8 is not looked at: append_proto() does that for the whole text. One thread; views live as
+// The caller checks that the text is UTF-8. One thread; views live as
 // long as the text.
 #pragma once
 
@@ -11,7 +11,10 @@
 
 #include "common/base/status.h"
 
-namespace gatehouse::transcode {
+namespace gatehouse::codec {
+
+// Of objects and arrays, because readers recurse this deep. A nested transaction takes three levels.
+inline constexpr int kMaxJsonDepth = 100;
 
 struct JsonString {
   std::string_view raw;  // between the quotes, escapes as they were written
@@ -67,4 +70,4 @@ class JsonCursor {
   Status status_;
 };
 
-}  // namespace gatehouse::transcode
+}  // namespace gatehouse::codec

@@ -1,9 +1,9 @@
-#include "etcd/transcode/json_value.h"
+#include "common/codec/json_value.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace gatehouse::transcode {
+namespace gatehouse::codec {
 namespace {
 
 TEST(JsonValue, KeepsItsDocumentAliveAndItsIntegersExact) {
@@ -25,4 +25,4 @@ TEST(JsonValue, RefusesAnythingButOneObject) {
 }
 
 }  // namespace
-}  // namespace gatehouse::transcode
+}  // namespace gatehouse::codec
