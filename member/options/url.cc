@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 #include <string_view>
 
-#include "common/base/trim.h"
+#include "common/base/ascii.h"
+#include "member/membership/peer_urls.h"
 
 namespace gatehouse::member {
 
@@ -18,54 +18,38 @@ Status bad(const char* what, std::string_view text) {
   return invalid_argument(what + (": " + std::string(text)));
 }
 
-// "host:port" into the URL.
-Status read_authority(std::string_view authority, std::string_view text, Url* url) {
-  constexpr const char* kNoPort = "URL address does not have the form \"host:port\"";
-  const size_t colon = authority.rfind(':');
-  if (colon == std::string_view::npos) return bad(kNoPort, text);
-  std::string_view host = authority.substr(0, colon);
-  const std::string_view port = authority.substr(colon + 1);
-  if (host.starts_with('[')) {
-    if (!host.ends_with(']')) return bad(kNoPort, text);
-    host = host.substr(1, host.size() - 2);
-    if (host.find(':') == std::string_view::npos) return bad(kNoPort, text);
-  } else if (host.find(':') != std::string_view::npos) {
-    return bad(kNoPort, text);
-  }
-  for (const char c : host) {
-    const bool fits = std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-                      std::string_view(".-_:%").find(c) != std::string_view::npos;
-    if (!fits) return bad("URL must contain a host name or an IP address only", text);
-  }
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), url->port);
-  if (error != std::errc() || end != port.data() + port.size()) return bad(kNoPort, text);
-  url->host = host;
-  return Status();
-}
-
-Result<Url> parse_url(std::string_view text) {
-  const size_t colon = std::min(text.find(':'), text.size());
-  std::string scheme(text.substr(0, colon));
-  std::transform(scheme.begin(), scheme.end(), scheme.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  const auto known = std::find(kSchemes.begin(), kSchemes.end(), scheme);
-  if (colon == text.size() || known == kSchemes.end()) {
-    return bad("URL scheme must be http, https, unix, or unixs", text);
-  }
+// Flags allow less than a client's request does: no user, query or fragment.
+Result<Url> url_of(std::string_view given) {
+  const Result<std::string> checked = membership::parse_url(given);
+  if (!checked.ok()) return checked.status();
+  const std::string_view text = *checked;
+  const size_t colon = text.find(':');
   Url url;
-  url.scheme = static_cast<Url::Scheme>(known - kSchemes.begin());
+  url.scheme = static_cast<Url::Scheme>(std::ranges::find(kSchemes, text.substr(0, colon)) -
+                                        kSchemes.begin());
   std::string_view rest = text.substr(colon + 1);
-  const bool has_authority = rest.starts_with("//");
-  if (has_authority) rest.remove_prefix(2);
+  if (rest.starts_with("//")) rest.remove_prefix(2);
   if (url.is_unix()) {
     if (rest.empty()) return bad("URL must name a socket", text);
     url.path = rest;
     return url;
   }
-  if (!has_authority) return bad("URL address does not have the form \"host:port\"", text);
-  const size_t end = std::min(rest.find_first_of("/?#"), rest.size());
-  GATEHOUSE_RETURN_IF_ERROR(read_authority(rest.substr(0, end), text, &url));
-  if (end != rest.size()) return bad("URL must not contain a path", text);
+  if (rest.find_first_of("?#") != std::string_view::npos) {
+    return bad("URL must not contain a path", text);
+  }
+  std::string_view host = rest.substr(0, rest.rfind(':'));
+  url.port = ascii::parse_integer<uint16_t>(rest.substr(host.size() + 1)).value_or(0);
+  if (host.starts_with('[') && host.find(':') != std::string_view::npos) {
+    host = host.substr(1, host.size() - 2);
+  }
+  const auto fits = [](unsigned char c) {
+    return std::isalnum(c) != 0 ||
+           std::string_view(".-_:%").find(static_cast<char>(c)) != std::string_view::npos;
+  };
+  if (!std::ranges::all_of(host, fits)) {
+    return bad("URL must contain a host name or an IP address only", text);
+  }
+  url.host = host;
   return url;
 }
 
@@ -98,7 +82,7 @@ std::vector<std::string> url_texts(const std::vector<Url>& urls) {
 Result<std::vector<Url>> parse_urls(const std::vector<std::string>& texts) {
   std::vector<Url> urls;
   for (const std::string& text : texts) {
-    Result<Url> url = parse_url(trim(text));
+    Result<Url> url = url_of(text);
     if (!url.ok()) return url.status();
     urls.push_back(*std::move(url));
   }

@@ -46,14 +46,20 @@ TEST(Urls, AreSorted) {
 TEST(Urls, AreRefusedInEtcdsWords) {
   const std::string scheme = "URL scheme must be http, https, unix, or unixs: ";
   const std::string form = "URL address does not have the form \"host:port\": ";
-  for (const char* text : {"", "a", "a:1", "://a:1", "ftp://a:1", "http"}) {
+  for (const char* text : {"", "a", "a:1", "ftp://a:1", "http"}) {
     EXPECT_EQ(error(text), scheme + text);
   }
-  for (const char* text : {"http:", "http://", "http:a:1", "http://a", "http://a:", "http://a:x",
-                           "http://a:65536", "http://a:-1", "http://::1:1", "http://[::1]1",
-                           "http://[::1:1", "http://[a]:1", "http:///a:1"}) {
+  for (const char* text :
+       {"http:", "http://", "http:a:1", "http://a", "http://a:", "http://::1:1", "http:///a:1"}) {
     EXPECT_EQ(error(text), form + text);
   }
+  for (const char* text : {"http://a:x", "http://a:65536", "http://a:-1", "http://[::1]1"}) {
+    EXPECT_THAT(error(text), testing::HasSubstr("invalid port")) << text;
+  }
+  EXPECT_EQ(error("://a:1"), "parse \"://a:1\": missing protocol scheme");
+  EXPECT_EQ(error("http://[::1:1"), "parse \"http://[::1:1\": missing ']' in host");
+  EXPECT_EQ(error("http://[a]:1"),
+            "URL must contain a host name or an IP address only: http://[a]:1");
   EXPECT_EQ(error("http://a:1/"), "URL must not contain a path: http://a:1/");
   EXPECT_EQ(error("http://a:1?x"), "URL must not contain a path: http://a:1?x");
   EXPECT_EQ(error("http://u@a:1"),
