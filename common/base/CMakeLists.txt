@@ -1,5 +1,5 @@
 gatehouse_library(common_base
-  SOURCES check.cc client_memory.cc duration.cc file_state.cc hex.cc limit.cc plain_text.cc roff.cc saved_text.cc spelling.cc
+  SOURCES check.cc client_memory.cc duration.cc file_state.cc hex.cc limit.cc roff.cc saved_text.cc spelling.cc
           standing_memory.cc status.cc utf8.cc version.cc)
 
 # Checked in every build. The commit has a source file to itself, so that a new one recompiles nothing else.

@@ -1,14 +1,19 @@
-// Text as editors and shells save it: with a byte-order mark, or in UTF-16 (what ">" makes in
-// Windows PowerShell) or UTF-32.
+// The contents of text files, as editors and shells save them. Pure; any thread.
 #pragma once
 
 #include <string>
 #include <string_view>
 
+#include "common/base/result.h"
+
 namespace gatehouse {
 
-// The text as UTF-8 without a mark. Wide forms are known by their mark or by a first character of
-// ASCII; what is no character in them becomes U+FFFD. All other bytes stay as they are.
-std::string utf8_of_saved_text(std::string_view bytes);
+// Removes a byte-order mark, and converts UTF-16, which ">" writes in Windows PowerShell, to UTF-8.
+// As in YAML, UTF-16 begins with its mark or with an ASCII character. Other bytes stay as they are.
+// InvalidArgument if the UTF-16 is malformed or the text has a zero, as UTF-32 does.
+Result<std::string> decode_saved_text(std::string_view bytes);
+
+// Replaces CRLF and CR with LF.
+std::string with_unix_line_ends(std::string_view text);
 
 }  // namespace gatehouse

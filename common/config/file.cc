@@ -13,9 +13,10 @@
 #include <system_error>
 
 #include "common/base/ascii.h"
-#include "common/base/plain_text.h"
+#include "common/base/saved_text.h"
 #include "common/base/spelling.h"
 #include "common/base/trim.h"
+#include "common/base/utf8.h"
 #include "common/config/option_value.h"
 #include "common/config/values.h"
 #include "common/config/yaml_documents.h"
@@ -406,6 +407,23 @@ Result<std::string> read_all(const std::string& path) {
   return text;
 }
 
+// yaml-cpp passes any byte on, and takes one of the control characters for the end of the file.
+Status check_characters(const std::string& name, std::string_view text) {
+  for (int line = 1; !text.empty();) {
+    const auto byte = static_cast<unsigned char>(text.front());
+    const size_t length = utf8_character_length(text);
+    const bool control = std::iscntrl(byte) != 0 && byte != '\t' && byte != '\n';
+    if (length == 0 || control) {
+      return invalid_argument(control ? "a control character (" + std::to_string(byte) + ")"
+                                      : "not UTF-8; save the file as UTF-8")
+          .with_context(name + ":" + std::to_string(line));
+    }
+    line += byte == '\n' ? 1 : 0;
+    text.remove_prefix(length);
+  }
+  return {};
+}
+
 }  // namespace
 
 bool is_safeguard(const Schema& schema, std::string_view option) {
@@ -429,23 +447,21 @@ std::string item_prefix(const Schema& schema, size_t item) {
 
 Result<FileContent> parse_config_text(const Schema& schema, const std::string& name,
                                       const std::string& text, Documents documents) {
-  Result<PlainText> plain = plain_text(text);
-  if (!plain.ok()) return invalid_argument(name + ":" + plain.status().message());
-  std::string hint = indentation_hint(plain->text, kNoBreakSpace, "no-break spaces");
-  if (hint.empty()) hint = paste_hint(plain->text);
+  const Result<std::string> decoded = decode_saved_text(text);
+  if (!decoded.ok()) return decoded.status().with_context(name);
+  const std::string plain = with_unix_line_ends(*decoded);
+  GATEHOUSE_RETURN_IF_ERROR(check_characters(name, plain));
+  std::string hint = indentation_hint(plain, kNoBreakSpace, "no-break spaces");
+  if (hint.empty()) hint = paste_hint(plain);
   try {
-    Result<FileContent> content = Reader(schema, name).read(plain->text, documents);
+    Result<FileContent> content = Reader(schema, name).read(plain, documents);
     if (content.ok() && !content->mistakes.empty()) content->mistakes.front().text += hint;
-    if (content.ok() && plain->latin1_line != 0) {
-      content->warnings.push_back(name + ":" + std::to_string(plain->latin1_line) +
-                                  ": not UTF-8, read as Latin-1");
-    }
     return content;
   } catch (const YAML::Exception& exception) {
     const std::string line =
         exception.mark.is_null() ? "" : ":" + std::to_string(exception.mark.line + 1);
     // Other lines may have tabs that are part of a value.
-    if (hint.empty()) hint = indentation_hint(plain->text, "\t", "tabs", exception.mark.line + 1);
+    if (hint.empty()) hint = indentation_hint(plain, "\t", "tabs", exception.mark.line + 1);
     // yaml-cpp 0.8 appends the anchor's name, which may be an unquoted password after a '*'.
     constexpr char kNoAnchor[] = "the referenced anchor is not defined";
     const std::string why = exception.msg.starts_with(kNoAnchor) ? kNoAnchor : exception.msg;

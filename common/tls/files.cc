@@ -8,7 +8,7 @@
 #include <cstring>
 #include <system_error>
 
-#include "common/base/plain_text.h"
+#include "common/base/saved_text.h"
 #include "common/env/whole_file.h"
 #include "common/tls/mbedtls_compat.h"
 
@@ -41,10 +41,12 @@ std::string as_pem(std::string bytes) {
   constexpr std::string_view kBegin = "-----BEGIN ";
   if (bytes.find(kBegin) != std::string::npos && bytes.find('\r') == std::string::npos)
     return bytes;
-  Result<PlainText> plain = plain_text(bytes);
-  if (!plain.ok() || plain->text.find(kBegin) == std::string::npos) return bytes;
+  Result<std::string> text = decode_saved_text(bytes);
+  if (!text.ok() || text->find(kBegin) == std::string::npos) return bytes;
   wipe(bytes);
-  return std::move(plain->text);
+  std::string pem = with_unix_line_ends(*text);
+  wipe(*text);
+  return pem;
 }
 
 }  // namespace

@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "common/base/hex.h"
-#include "common/base/plain_text.h"
+#include "common/base/saved_text.h"
 #include "common/base/trim.h"
 #include "common/codec/json_value.h"
 #include "ctl/cli/findings.h"
@@ -231,10 +231,10 @@ class ClusterCheck {
     std::string content;
     const Exit read = read_file(path, content);
     if (!read.ok()) return add(Verdict::kProblem, "flags", read.message);
-    const Result<PlainText> plain = plain_text(content);
-    if (!plain.ok()) return add(Verdict::kProblem, "flags", path + ":" + plain.status().message());
+    const Result<std::string> plain = decode_saved_text(content);
+    if (!plain.ok()) return add(Verdict::kProblem, "flags", path + ": " + plain.status().message());
     std::vector<std::string> variables;
-    std::istringstream lines(plain->text);
+    std::istringstream lines(with_unix_line_ends(*plain));
     for (std::string padded; std::getline(lines, padded);) {
       std::string line(trim(padded));
       if (!line.starts_with("ETCD_")) continue;

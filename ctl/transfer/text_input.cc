@@ -44,7 +44,9 @@ void TextInput::read_piece() {
     // A surrogate pair must be converted as a whole.
     const char high_byte = piece_[piece_.size() - (utf16_mark_[0] == '\xff' ? 1 : 2)];
     if ((high_byte & 0xfc) == 0xd8) append_bytes(2);
-    piece_ = utf8_of_saved_text(piece_);
+    const Result<std::string> text = decode_saved_text(piece_);
+    if (text.ok()) piece_ = *text;
+    if (status_.ok()) status_ = text.status();
   }
   if (offset_ - entry_start_ > kMaxEntryBytes) {
     status_ = resource_exhausted("the entry exceeds the limit of " +

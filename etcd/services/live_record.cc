@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/base/ascii.h"
-#include "common/base/saved_text.h"
 
 namespace gatehouse::etcd {
 namespace {
@@ -85,8 +84,8 @@ Status read_live_record(std::string_view value, LiveRecord& record) {
                             std::to_string(LiveRecord::kMaxBytes / 1024) + " KiB");
   }
   Status invalid;
-  Status parsed = JsonValue::visit_object(
-      utf8_of_saved_text(value), [&](std::string_view name, const JsonValue& field) {
+  Status parsed =
+      JsonValue::visit_object(value, [&](std::string_view name, const JsonValue& field) {
         if (field.is_null()) return;
         const Status status = read_record_field(ascii::lower(name), field, record);
         if (invalid.ok() && !status.ok()) invalid = status;

@@ -41,9 +41,8 @@ struct LiveRecord {
   uint32_t keep_s = 0;  // see proxy/kept/kept_instances.h
 };
 
-// `value` may be as an editor saves a file (saved_text.h). If a field is invalid, the error names
-// it and `record` has the other fields. If the value is not a JSON object or exceeds a limit,
-// `record` has none.
+// If a field is invalid, the error names it and `record` has the other fields. If the value is not a
+// JSON object or exceeds a limit, `record` has none.
 Status read_live_record(std::string_view value, LiveRecord& record);
 
 // The members of a "meta" object that are strings.

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "common/base/saved_text.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/rfc3339.h"
@@ -24,7 +23,7 @@ std::string join_host_port(const std::string& host, uint16_t port) {
 
 // Null if it is not a JSON object.
 JsonValue record_object(std::string_view value) {
-  const Result<JsonValue> object = JsonValue::parse_object(utf8_of_saved_text(value));
+  const Result<JsonValue> object = JsonValue::parse_object(std::string(value));
   return object.ok() ? *object : JsonValue();
 }
 

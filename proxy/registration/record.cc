@@ -1,6 +1,5 @@
 #include "proxy/registration/record.h"
 
-#include "common/base/saved_text.h"
 #include "common/base/utf8.h"
 #include "common/codec/json_value.h"
 #include "common/codec/json_writer.h"
@@ -19,7 +18,7 @@ std::string record_value(std::string_view address, std::string_view host_name) {
 }
 
 std::optional<std::string> record_address(std::string_view value) {
-  const auto record = codec::JsonValue::parse_object(utf8_of_saved_text(value));
+  const auto record = codec::JsonValue::parse_object(std::string(value));
   if (!record.ok()) return std::nullopt;
   const codec::JsonValue address = (*record)["Addr"];
   if (!address.is_string() || address.text().empty() || !is_utf8(address.raw()))

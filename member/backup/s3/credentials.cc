@@ -239,7 +239,9 @@ Result<S3Credentials> S3CredentialProvider::assume_role(const WebIdentity& ident
   GATEHOUSE_RETURN_IF_ERROR(sts.status());
   const Result<env::WholeFile> file = env::read_whole_file(identity.token_file, kMaxWebTokenBytes);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
-  const std::string token(trim(utf8_of_saved_text(file->bytes)));
+  const Result<std::string> text = decode_saved_text(file->bytes);
+  if (!text.ok()) return text.status().with_context(identity.token_file);
+  const std::string token(trim(*text));
   if (token.empty() || !is_header_safe(token)) {
     return invalid_argument(identity.token_file + " must contain one token on one line");
   }

@@ -40,9 +40,8 @@ std::string profile_section_name(std::string_view line) {
 
 }  // namespace
 
-AwsProfile parse_aws_profile(std::string_view bytes, std::string_view section) {
-  std::string text = utf8_of_saved_text(bytes);
-  std::replace(text.begin(), text.end(), '\r', '\n');
+AwsProfile parse_aws_profile(std::string_view contents, std::string_view section) {
+  std::string text = with_unix_line_ends(contents);
   std::istringstream lines(text);
   AwsProfile profile;
   bool selected = false;
@@ -76,7 +75,9 @@ AwsProfile parse_aws_profile(std::string_view bytes, std::string_view section) {
 Result<AwsProfile> read_aws_profile(const std::string& path, const std::string& section) {
   const Result<env::WholeFile> file = env::read_whole_file(path, kMaxProfileFileBytes);
   GATEHOUSE_RETURN_IF_ERROR(file.status());
-  AwsProfile profile = parse_aws_profile(file->bytes, section);
+  const Result<std::string> text = decode_saved_text(file->bytes);
+  if (!text.ok()) return text.status().with_context(path);
+  AwsProfile profile = parse_aws_profile(*text, section);
   if (profile.empty()) return not_found(path + " has no settings under [" + section + "]");
   return profile;
 }
@@ -116,7 +117,7 @@ Result<std::vector<std::string>> split_credential_process(std::string_view line)
 
 Result<S3Credentials> parse_process_output(std::string_view json) {
   google::protobuf::Struct object;
-  if (!google::protobuf::util::JsonStringToMessage(utf8_of_saved_text(json), &object).ok()) {
+  if (!google::protobuf::util::JsonStringToMessage(std::string(json), &object).ok()) {
     return invalid_argument("the output is not a JSON object");
   }
   auto& fields = *object.mutable_fields();

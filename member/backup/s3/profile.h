@@ -15,7 +15,7 @@ namespace gatehouse::backup {
 using AwsProfile = std::map<std::string, std::string>;
 
 // Removes quotes and comments, except from credential_process. Empty if the section is missing.
-AwsProfile parse_aws_profile(std::string_view bytes, std::string_view section);
+AwsProfile parse_aws_profile(std::string_view contents, std::string_view section);
 // NotFound if the file or the section is missing.
 Result<AwsProfile> read_aws_profile(const std::string& path, const std::string& section);
 // The section of a profile in the config file. In the credentials file it is the profile's name.

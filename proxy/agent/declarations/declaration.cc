@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cctype>
 #include <set>
+#include <sstream>
 #include <utility>
 
 #include "common/base/duration.h"
-#include "common/base/plain_text.h"
+#include "common/base/saved_text.h"
+#include "common/base/utf8.h"
 #include "common/config/config.h"
 #include "etcd/services/live_record.h"
 #include "proxy/agent/declarations/record.h"
@@ -174,27 +176,31 @@ Result<Declaration> parse_declaration(const std::string& source, const std::stri
   const auto invalid = saved ? config::InvalidFields::kSkip : config::InvalidFields::kRefuse;
   Result<Settings> entry = config::load_text(schema, source, text, invalid);
   if (!entry.ok() && saved) {
-    entry = config::load_text(schema, source, with_expanded_tabs(text), invalid);
+    entry = config::load_text(schema, source, migrate_saved_declarations(text), invalid);
   }
   if (!entry.ok()) return entry.status();
   return declaration_of(*entry, host_name, /*of_root=*/false);
 }
 
-std::string with_expanded_tabs(const std::string& stored) {
+std::string migrate_saved_declarations(const std::string& stored) {
   constexpr size_t kTabWidth = 8;
-  const Result<PlainText> plain = plain_text(stored);
-  if (!plain.ok()) return stored;
+  const Result<std::string> decoded = decode_saved_text(stored);
+  if (!decoded.ok()) return stored;
+  std::istringstream lines(with_unix_line_ends(*decoded));
   std::string text;
-  size_t line_start = 0;
-  bool in_indentation = true;
-  for (const char c : plain->text) {
-    if (c == '\t' && in_indentation) {
-      text.append(kTabWidth - (text.size() - line_start) % kTabWidth, ' ');
-      continue;
+  for (std::string line; std::getline(lines, line);) {
+    const size_t indentation = std::min(line.find_first_not_of(" \t"), line.size());
+    size_t column = 0;
+    for (const char c : line.substr(0, indentation)) {
+      column += c == '\t' ? kTabWidth - column % kTabWidth : 1;
     }
-    text += c;
-    in_indentation = c == '\n' || (in_indentation && c == ' ');
-    if (c == '\n') line_start = text.size();
+    text.append(column, ' ');
+    if (is_utf8(line)) {
+      text.append(line, indentation);
+    } else {
+      for (const char c : line.substr(indentation)) append_utf8(text, static_cast<uint8_t>(c));
+    }
+    if (!lines.eof()) text += '\n';
   }
   return text;
 }

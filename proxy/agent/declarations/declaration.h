@@ -75,8 +75,8 @@ Result<DeclaredFile> parse_declarations(const std::string& path, const env::Whol
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
                                       const std::string& host_name, bool saved = false);
 
-// For stored YAML that does not parse: releases up to 0.6.0 accepted, and stored, text that is
-// indented with tabs. A tab advances to the next multiple of eight columns.
-std::string with_expanded_tabs(const std::string& stored);
+// For stored YAML that does not parse: releases up to 0.6.0 accepted, and stored, text in Latin-1 or
+// with tabs for indentation. A tab advances to the next multiple of eight columns.
+std::string migrate_saved_declarations(const std::string& stored);
 
 }  // namespace gatehouse::agent

@@ -293,7 +293,7 @@ DeclaredFile DeclaredFiles::last_valid(const std::string& path) const {
   };
   Result<DeclaredFile> saved = parse();
   if (!saved.ok()) {
-    copy->bytes = with_expanded_tabs(copy->bytes);
+    copy->bytes = migrate_saved_declarations(copy->bytes);
     saved = parse();
   }
   return saved.ok() ? *std::move(saved) : DeclaredFile();

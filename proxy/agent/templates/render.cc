@@ -368,7 +368,9 @@ Result<std::string> render_source(const TemplateDeclaration& declared, const Inp
                                   std::set<std::string>* missing, std::set<std::string>* omitted) {
   const Result<env::WholeFile> source = env::read_whole_file(declared.source, kMaxSourceBytes);
   if (!source.ok()) return source.status();
-  const std::string content = utf8_of_saved_text(source->bytes);
+  const Result<std::string> decoded = decode_saved_text(source->bytes);
+  if (!decoded.ok()) return decoded.status().with_context(declared.source);
+  const std::string& content = *decoded;
   // What a failed download, a full disk or a power failure leaves behind.
   if (std::all_of(content.begin(), content.end(), [](unsigned char c) { return c <= ' '; })) {
     return invalid_argument(declared.source +

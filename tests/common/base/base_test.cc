@@ -73,17 +73,26 @@ TEST(ResultDeathTest, ValueOfAnErrorEndsTheProcessWithItsMessage) {
 }
 
 TEST(SavedText, IsUtf8WhateverTheEditor) {
-  const auto read = [](std::string_view bytes) { return utf8_of_saved_text(bytes); };
+  const auto read = [](std::string_view bytes) { return *decode_saved_text(bytes); };
   EXPECT_EQ(read("{}"), "{}");
   EXPECT_EQ(read("\xef\xbb\xbf{\"a\":\"\xc3\xbc\"}"), "{\"a\":\"\xc3\xbc\"}");
   EXPECT_EQ(read("\xef\xbb\xbf"), "");
+  EXPECT_EQ(read("Z\xfcrich"), "Z\xfcrich");
   // "ü€😀" in both orders.
   EXPECT_EQ(read({"\xff\xfe\xfc\x00\xac\x20\x3d\xd8\x00\xde", 10}),
             "\xc3\xbc\xe2\x82\xac\xf0\x9f\x98\x80");
   EXPECT_EQ(read({"\xfe\xff\x00\xfc\x20\xac\xd8\x3d\xde\x00", 10}),
             "\xc3\xbc\xe2\x82\xac\xf0\x9f\x98\x80");
-  // Half a pair, half a character.
-  EXPECT_EQ(read({"\xff\xfe\x3d\xd8\x61\x00\x62", 7}), "\xef\xbf\xbd\x61\xef\xbf\xbd");
+  EXPECT_EQ(with_unix_line_ends("a\r\nb\r\rc\n\n"), "a\nb\n\nc\n\n");
+}
+
+TEST(SavedText, IsNotRepaired) {
+  using namespace std::string_view_literals;
+  // Half a pair in two places, half a character, UTF-32, and what a power failure leaves.
+  for (const std::string_view bytes : {"\xff\xfe\x3d\xd8\x61\x00"sv, "\xff\xfe\x61\x00\x3d\xd8"sv,
+                                       "\xff\xfe\x61"sv, "\xff\xfe\0\0a\0\0\0"sv, "ab\0\0"sv}) {
+    EXPECT_FALSE(decode_saved_text(bytes).ok());
+  }
 }
 
 TEST(UniqueFunction, OwnsMoveOnlyCapturesSmallAndLarge) {

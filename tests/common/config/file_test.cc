@@ -179,9 +179,8 @@ TEST_F(File, MayHaveAnyEncodingAndLineEnds) {
   EXPECT_EQ(value("{\n\t\"name\":\t\"a\tb\",\n\t\"int\": 5\n}\n", "name"), "a\tb");
   // Lines are counted as editors do.
   EXPECT_EQ(first_mistake("# a\r\rint: x\r\n"), "f.yaml:3: int: invalid value \"x\": parse error");
-  EXPECT_EQ(value("name: Z\xfcrich\n", "name"), "Z\xc3\xbcrich");
-  EXPECT_THAT(parse("int: 1\n# Z\xfcrich\n")->warnings,
-              ElementsAre("f.yaml:2: not UTF-8, read as Latin-1"));
+  EXPECT_EQ(first_mistake("int: 1\nname: Z\xfcrich\n"),
+            "f.yaml:2: not UTF-8; save the file as UTF-8");
   EXPECT_EQ(first_mistake("name: x\n\x04\nint: x\n"), "f.yaml:2: a control character (4)");
 }
 

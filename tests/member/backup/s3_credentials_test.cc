@@ -12,7 +12,7 @@ namespace {
 
 TEST(AwsProfile, ReadsFilesAsPeopleSaveThem) {
   const std::string file =
-      "\xEF\xBB\xBF[ profile  \"etcd\" ] # ours\r\n  A = id ; old\r\nb=a=b#c\r\n# a = old\r\n"
+      "[ profile  \"etcd\" ] # ours\r\n  A = id ; old\r\nb=a=b#c\r\n# a = old\r\n"
       "s3 =\r\n  a = nested\r\nc: 'x # y' # z\r[profile default]\na = other";
   EXPECT_EQ(parse_aws_profile(file, config_section("etcd")),
             (AwsProfile{{"a", "id"}, {"b", "a=b#c"}, {"c", "x # y"}, {"s3.a", "nested"}}));
