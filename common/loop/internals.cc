@@ -44,15 +44,6 @@ Result<SocketAddress> bound_address(int fd, std::string_view what) {
   return SocketAddress(reinterpret_cast<sockaddr*>(&storage), bytes);
 }
 
-Result<SocketAddress> source_address_for(const SocketAddress& destination) {
-  // Connecting a UDP socket chooses a route and sends nothing.
-  const UniqueFd probe(::socket(destination.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  if (!probe.valid() || ::connect(probe.get(), destination.get(), destination.size()) != 0) {
-    return uv_status("", -errno);
-  }
-  return bound_address(probe.get(), "");
-}
-
 struct PollWatcher::Handle {
   uv_poll_t poll;
   bool in_callback = false;

@@ -48,8 +48,6 @@ Status uv_status(std::string_view what, int error);
 bool prepare_to_bind(int fd, const SocketAddress& address);
 // After it: with the port that the kernel chose where it was 0. Errors begin with `what`.
 Result<SocketAddress> bound_address(int fd, std::string_view what);
-// The address from which this host would reach `destination`; an error if it has no route.
-Result<SocketAddress> source_address_for(const SocketAddress& destination);
 
 // Watches one descriptor. Destroying it stops the watch at once, so the owner may close the
 // descriptor right after. The callback may destroy the watcher.

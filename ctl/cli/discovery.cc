@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "common/loop/name_service.h"
+#include "common/loop/dns_client.h"
 #include "ctl/cli/invocation.h"
 
 namespace gatehouse::ctl {

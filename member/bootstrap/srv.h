@@ -10,7 +10,7 @@
 
 #include "common/base/result.h"
 #include "common/log/log.h"
-#include "common/loop/name_service.h"
+#include "common/loop/dns_client.h"
 #include "member/membership/initial_cluster.h"
 #include "member/options/options.h"
 

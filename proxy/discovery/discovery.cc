@@ -1,6 +1,6 @@
 #include "proxy/discovery/discovery.h"
 
-#include "common/loop/name_service.h"
+#include "common/loop/dns_client.h"
 
 namespace gatehouse::proxy {
 

@@ -17,7 +17,7 @@
 
 #include "common/env/executor.h"
 #include "common/log/log.h"
-#include "common/loop/name_service.h"
+#include "common/loop/dns_client.h"
 
 namespace gatehouse::dns {
 

@@ -4,7 +4,7 @@
 //
 // Prints c-ares's word for the outcome, then a record a line: "10.0.0.1 60" with its TTL, "10 50
 // 8080 x1.db.cluster.local" (priority, weight, port, target), or a text.
-#define CARES_NO_DEPRECATED  // as in common/loop/dns_message.cc
+#define CARES_NO_DEPRECATED  // as in common/loop/dns_client.cc
 
 #include <ares.h>
 #include <arpa/inet.h>

@@ -14,11 +14,18 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/loop/dns_message.h"
 #include "common/loop/socket_address.h"
 #include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
+
+enum class DnsType : uint16_t { kA = 1, kPtr = 12, kAaaa = 28, kSrv = 33 };
+
+struct DnsQuery {
+  std::string name;
+  DnsType type = DnsType::kA;
+  bool edns = true;
+};
 
 inline std::string dns_word(size_t value) {
   return {static_cast<char>(value >> 8), static_cast<char>(value)};
@@ -37,9 +44,7 @@ class FakeNameserver {
  public:
   // Values of a reply's flags.
   static constexpr uint16_t kSilence = 0;
-  static constexpr uint16_t kReferral = 0x8100;
   static constexpr uint16_t kNoError = 0x8180;
-  static constexpr uint16_t kFormErr = 0x8181;
   static constexpr uint16_t kServFail = 0x8182;
   static constexpr uint16_t kNxDomain = 0x8183;
   static constexpr uint16_t kRefused = 0x8185;

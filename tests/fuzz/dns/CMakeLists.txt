@@ -2,7 +2,3 @@ gatehouse_fuzz(fuzz_proxy_dns
   SOURCES dns_fuzz.cc
   DEPS etcd_services proxy_dns_records
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus)
-gatehouse_fuzz(fuzz_resolver
-  SOURCES resolver_fuzz.cc
-  DEPS common_loop
-  CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/resolver_corpus)

@@ -1,0 +1,242 @@
+// Recent versions of c-ares deprecate these functions, but 1.18 lacks their replacements.
+#define CARES_NO_DEPRECATED
+
+#include "common/loop/dns_client.h"
+
+#include <ares.h>
+#include <arpa/nameser.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "common/loop/internals.h"
+
+namespace gatehouse::loop {
+namespace {
+
+// One lookup of c-ares. Whoever begins it passes the object as the callback's data, and the callback
+// passes that to finish().
+template <typename Records>
+class AresLookup {
+ public:
+  // `events` has POLLIN, POLLOUT, or neither if the socket is about to be closed.
+  using OnSocket = UniqueFunction<void(int fd, short events)>;
+
+  AresLookup(const std::string& nameservers, bool search, OnSocket on_socket)
+      : on_socket_(std::move(on_socket)) {
+    ares_options options{.flags = search ? 0 : ARES_FLAG_NOSEARCH,
+                         .timeout = kFirstTimeoutMs,
+                         .tries = kTries,
+                         .sock_state_cb = on_socket_state,
+                         .sock_state_cb_data = this};
+    // c-ares 1.18 ignores the flag for addresses, so the list of search domains is emptied too.
+    int status = ares_init_options(&channel_, &options,
+                                   ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
+                                       ARES_OPT_SOCK_STATE_CB | (search ? 0 : ARES_OPT_DOMAINS));
+    if (status == ARES_SUCCESS && !nameservers.empty()) {
+      status = ares_set_servers_ports_csv(channel_, nameservers.c_str());
+    }
+    if (status != ARES_SUCCESS) finish(this, status, {});
+  }
+  ~AresLookup() {
+    if (channel_ != nullptr) ares_destroy(channel_);
+  }
+  AresLookup(const AresLookup&) = delete;
+  AresLookup& operator=(const AresLookup&) = delete;
+
+  // Only while there is no result.
+  ares_channel channel() const { return channel_; }
+  std::optional<Result<Records>>& result() { return result_; }
+
+  // Until process() is due without a socket.
+  int timeout_ms() const {
+    timeval wait{};
+    if (!result_) ares_timeout(channel_, nullptr, &wait);
+    return static_cast<int>(wait.tv_sec * 1000 + (wait.tv_usec + 999) / 1000);
+  }
+
+  // c-ares finds out about an error by reading.
+  void process(int fd = ARES_SOCKET_BAD, int events = 0) {
+    ares_process_fd(channel_, (events & ~POLLOUT) != 0 ? fd : ARES_SOCKET_BAD,
+                    (events & POLLOUT) != 0 ? fd : ARES_SOCKET_BAD);
+  }
+
+  static void finish(void* data, int status, Records records) {
+    std::optional<Result<Records>>& result = static_cast<AresLookup*>(data)->result_;
+    if (status == ARES_SUCCESS) {
+      result = std::move(records);
+    } else if (status == ARES_ENOTFOUND || status == ARES_ENODATA || status == ARES_EBADNAME) {
+      result = not_found(ares_strerror(status));
+    } else {
+      result = unavailable(ares_strerror(status));
+    }
+  }
+
+ private:
+  // Each round of the nameservers doubles the timeout.
+  static constexpr int kFirstTimeoutMs = 1000;
+  static constexpr int kTries = 3;
+
+  static void on_socket_state(void* data, ares_socket_t fd, int readable, int writable) {
+    static_cast<AresLookup*>(data)->on_socket_(
+        fd, static_cast<short>((readable != 0 ? POLLIN : 0) | (writable != 0 ? POLLOUT : 0)));
+  }
+
+  OnSocket on_socket_;
+  ares_channel channel_ = nullptr;
+  std::optional<Result<Records>> result_;
+};
+
+template <typename Records, typename Begin>
+Result<Records> look_up_blocking(const std::string& nameservers, const Begin& begin) {
+  std::vector<pollfd> sockets;
+  AresLookup<Records> lookup(nameservers, /*search=*/true, [&](int fd, short events) {
+    std::erase_if(sockets, [fd](const pollfd& each) { return each.fd == fd; });
+    if (events != 0) sockets.push_back({.fd = fd, .events = events});
+  });
+  if (!lookup.result()) begin(lookup.channel(), &lookup);
+  while (!lookup.result()) {
+    poll(sockets.data(), sockets.size(), lookup.timeout_ms());
+    const auto ready = std::ranges::find_if(sockets, &pollfd::revents);
+    ready == sockets.end() ? lookup.process() : lookup.process(ready->fd, ready->revents);
+  }
+  return *lookup.result();
+}
+
+std::string_view ip_bytes(const sockaddr* address) {
+  const auto bytes = [](const auto& ip) {
+    return std::string_view(reinterpret_cast<const char*>(&ip), sizeof ip);
+  };
+  return address->sa_family == AF_INET6
+             ? bytes(reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr)
+             : bytes(reinterpret_cast<const sockaddr_in*>(address)->sin_addr);
+}
+
+void on_srv_reply(void* data, int status, int /*timeouts*/, unsigned char* reply, int bytes) {
+  ares_srv_reply* list = nullptr;
+  if (status == ARES_SUCCESS) status = ares_parse_srv_reply(reply, bytes, &list);
+  std::vector<SrvRecord> records;
+  for (const ares_srv_reply* entry = list; entry != nullptr; entry = entry->next) {
+    // The root as a target means that the service is not offered (RFC 2782).
+    if (*entry->host == '\0') continue;
+    records.push_back({entry->priority, entry->weight, entry->port, entry->host});
+  }
+  ares_free_data(list);
+  if (status == ARES_SUCCESS && records.empty()) status = ARES_ENODATA;
+  AresLookup<std::vector<SrvRecord>>::finish(data, status, std::move(records));
+}
+
+void on_names(void* data, int status, int /*timeouts*/, hostent* host) {
+  std::vector<std::string> names;
+  if (status == ARES_SUCCESS) {
+    for (char** alias = host->h_aliases; *alias != nullptr; ++alias) names.emplace_back(*alias);
+    if (std::ranges::count(names, host->h_name) == 0) names.emplace_back(host->h_name);
+  }
+  AresLookup<std::vector<std::string>>::finish(data, status, std::move(names));
+}
+
+void on_addresses(void* data, int status, int /*timeouts*/, ares_addrinfo* found) {
+  HostRecords records{.ttl_s = UINT32_MAX};
+  const auto limit_ttl = [&](int ttl_s) {
+    records.ttl_s = std::min(records.ttl_s, static_cast<uint32_t>(std::max(ttl_s, 0)));
+  };
+  if (found != nullptr) {
+    for (const auto* alias = found->cnames; alias != nullptr; alias = alias->next) {
+      limit_ttl(alias->ttl);
+    }
+    for (const auto* node = found->nodes; node != nullptr; node = node->ai_next) {
+      records.addresses.emplace_back(ip_bytes(node->ai_addr));
+      limit_ttl(node->ai_ttl);
+    }
+    ares_freeaddrinfo(found);
+  }
+  if (status == ARES_SUCCESS && records.addresses.empty()) status = ARES_ENODATA;
+  AresLookup<HostRecords>::finish(data, status, std::move(records));
+}
+
+class HostLookup final : public Attempt {
+ public:
+  using Done = UniqueFunction<void(Result<HostRecords>)>;
+
+  HostLookup(EventLoop& loop, std::string host, Done done, const std::string& nameservers)
+      : loop_(loop),
+        host_(std::move(host)),
+        done_(std::move(done)),
+        lookup_(nameservers, /*search=*/false, [this](int fd, short events) { watch(fd, events); }),
+        timer_(loop, [this] { lookup_.result() ? finish() : process(ARES_SOCKET_BAD, 0); }) {
+    const ares_addrinfo_hints hints{.ai_flags = ARES_AI_NOSORT, .ai_family = AF_UNSPEC};
+    if (!lookup_.result()) {
+      ares_getaddrinfo(lookup_.channel(), host_.c_str(), nullptr, &hints, on_addresses, &lookup_);
+    }
+    timer_.arm(static_cast<uint64_t>(lookup_.timeout_ms()));
+  }
+
+ private:
+  void watch(int fd, short events) {
+    if (events == 0) return static_cast<void>(watchers_.erase(fd));
+    const auto on_ready = [this, fd](int ready) {
+      process(fd, ready == UV_WRITABLE ? POLLOUT : POLLIN);
+    };
+    PollWatcher& watcher = watchers_.try_emplace(fd, loop_, fd, on_ready).first->second;
+    watcher.watch(UV_READABLE | ((events & POLLOUT) != 0 ? UV_WRITABLE : 0));
+  }
+
+  void process(int fd, int events) {
+    lookup_.process(fd, events);
+    timer_.arm(static_cast<uint64_t>(lookup_.timeout_ms()));
+  }
+
+  void finish() {
+    Result<HostRecords> found = *lookup_.result();
+    if (!found.ok()) found = found.status().with_context("lookup " + host_);
+    if (done_) std::exchange(done_, nullptr)(std::move(found));
+  }
+
+  EventLoop& loop_;
+  const std::string host_;
+  Done done_;
+  std::map<int, PollWatcher> watchers_;  // outlive the lookup, which closes their sockets
+  AresLookup<HostRecords> lookup_;
+  env::Timer timer_;
+};
+
+}  // namespace
+
+Result<std::vector<SrvRecord>> look_up_srv(const std::string& name,
+                                           const std::string& nameservers) {
+  auto records =
+      look_up_blocking<std::vector<SrvRecord>>(nameservers, [&](ares_channel channel, void* data) {
+        ares_search(channel, name.c_str(), ns_c_in, ns_t_srv, on_srv_reply, data);
+      });
+  if (records.status().code() == StatusCode::kNotFound) records = not_found("no SRV record");
+  if (!records.ok()) return records.status().with_context("lookup " + name);
+  std::ranges::sort(*records, {}, [](const SrvRecord& record) {
+    return std::tie(record.priority, record.target, record.port, record.weight);
+  });
+  return records;
+}
+
+Result<std::vector<std::string>> look_up_names(const SocketAddress& address,
+                                               const std::string& nameservers) {
+  return look_up_blocking<std::vector<std::string>>(
+      nameservers, [&](ares_channel channel, void* data) {
+        const std::string_view ip = ip_bytes(address.get());
+        ares_gethostbyaddr(channel, ip.data(), static_cast<int>(ip.size()), address.family(),
+                           on_names, data);
+      });
+}
+
+std::unique_ptr<Attempt> look_up_host(EventLoop& loop, const std::string& host,
+                                      UniqueFunction<void(Result<HostRecords>)> done,
+                                      const std::string& nameservers) {
+  return std::make_unique<HostLookup>(loop, host, std::move(done), nameservers);
+}
+
+}  // namespace gatehouse::loop
