@@ -4,6 +4,7 @@
 #   unpack_package PACKAGE DIRECTORY [RELEASE]
 #                                      a package's files under DIRECTORY, nothing installed; needs no root
 #   find_llhttp                        installs or unpacks llhttp where CMake finds it
+#   unpack_prometheus_source           for the static programs, because Debian has no static prometheus-cpp
 #
 # Nothing here calls apt when nothing is missing. Needs bash; `root` is the top of the source tree.
 
@@ -16,6 +17,7 @@ build_packages=(
   libkainjow-mustache-dev rapidjson-dev libzstd-dev libexpat1-dev
 )
 archive_packages=(libdeflate-tools python3)
+source_packages=(dpkg-dev)
 arm64_packages=(g++-aarch64-linux-gnu qemu-user)
 optional_packages=()  # skipped if this release of Debian does not have them
 
@@ -166,4 +168,25 @@ find_llhttp() {
     return
   fi
   unpack_package node-llhttp "$root/build/deps/llhttp"
+}
+
+# The source must be that of the installed headers. Most systems list no sources, so a private index is kept.
+unpack_prometheus_source() {
+  is_installed prometheus-cpp-dev || return 0
+  local to=$root/build/deps/prometheus-cpp state=$root/build/apt-source version
+  version=$(dpkg-query -W -f='${source:Version}' prometheus-cpp-dev)
+  [[ -e $to/.unpacked-$version ]] && return 0
+  install_dependencies source
+  rm -rf "$state" "$to"
+  mkdir -p "$state/lists/partial" "$state/cache/archives/partial" "${to%/*}"
+  apt-get indextargets --no-release-info 'Component: main' \
+    --format "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] \$(REPO_URI) \$(RELEASE) main" |
+    sort -u >"$state/sources.list"
+  local private=(apt-get -qq -o "Dir::State::Lists=$state/lists" -o "Dir::Cache=$state/cache" -o APT::Sandbox::User=
+                 -o Acquire::Retries=3 -o "Dir::Etc::SourceList=$state/sources.list" -o Dir::Etc::SourceParts=/dev/null)
+  "${private[@]}" update >/dev/null 2>&1 || true  # the mirrors of third parties fail
+  (cd "$state" && quietly "apt-get source prometheus-cpp" "${private[@]}" source "prometheus-cpp=$version") || return 1
+  mv "$state"/prometheus-cpp-*/ "$to"
+  rm -rf "$state"
+  touch "$to/.unpacked-$version"
 }

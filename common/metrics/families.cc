@@ -26,9 +26,6 @@ void fill(const FamilyState& family, const Series& series, prometheus::ClientMet
     case Kind::kUpDownCounter:
       metric->gauge.value = static_cast<double>(static_cast<int64_t>(series.cells.sum(0)));
       return;
-    case Kind::kGauge:
-      metric->gauge.value = series.gauge->value.load(std::memory_order_relaxed);
-      return;
     case Kind::kHistogram: {
       uint64_t count = 0;
       for (size_t i = 0; i <= family.bounds.size(); ++i) {
@@ -41,8 +38,9 @@ void fill(const FamilyState& family, const Series& series, prometheus::ClientMet
       metric->histogram.sample_sum = series.cells.sum_double(0);
       return;
     }
+    case Kind::kGauge:
     case Kind::kComputed:
-      return;  // by the caller, without the lock
+      return;  // by the caller
   }
 }
 
@@ -55,13 +53,9 @@ Series* FamilyState::find_or_add(std::span<const std::string_view> values) {
   if (series.size() >= kMaxSeriesPerFamily) return nullptr;
   Series added;
   if (kind == Kind::kGauge) {
-    if (storage.free_gauges.empty()) {
-      added.gauge = &storage.gauges.emplace_back();
-    } else {
-      added.gauge = storage.free_gauges.back();
-      storage.free_gauges.pop_back();
-      added.gauge->value.store(0, std::memory_order_relaxed);
-    }
+    prometheus::Labels labels;
+    for (size_t i = 0; i < key.size(); ++i) labels.emplace(label_names[i], key[i]);
+    added.gauge = &gauges->Add(labels);
   } else if (kind != Kind::kComputed) {
     added.cells = storage.cells.allocate(cells_per_series());
   }
@@ -74,7 +68,7 @@ bool FamilyState::remove(std::span<const std::string_view> values) {
   const auto found = series.find(key);
   if (found == series.end()) return false;
   if (found->second.gauge != nullptr) {
-    storage.free_gauges.push_back(found->second.gauge);
+    gauges->Remove(found->second.gauge);
   } else {
     storage.cells.release(found->second.cells, cells_per_series());
   }
@@ -106,7 +100,7 @@ UpDownCounter Series::handle(const FamilyState&) const {
 }
 template <>
 Gauge Series::handle(const FamilyState&) const {
-  return Gauge(&gauge->value);
+  return Gauge(gauge);
 }
 template <>
 Histogram Series::handle(const FamilyState& family) const {
@@ -128,6 +122,16 @@ template class Family<Counter>;
 template class Family<UpDownCounter>;
 template class Family<Gauge>;
 template class Family<Histogram>;
+
+void Gauge::set(double value) const {
+  if (gauge_ != nullptr) gauge_->Set(value);
+}
+
+void Gauge::add(double n) const {
+  if (gauge_ != nullptr) gauge_->Increment(n);
+}
+
+double Gauge::value() const { return gauge_ != nullptr ? gauge_->Value() : 0; }
 
 uint64_t Histogram::count() const {
   uint64_t sum = 0;

@@ -1,10 +1,10 @@
 // Families and their series: what the handles of metrics.h point into. Private to the room.
 #pragma once
 
+#include <prometheus/gauge.h>
 #include <prometheus/metric_family.h>
+#include <prometheus/registry.h>
 
-#include <atomic>
-#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -20,18 +20,14 @@ enum class Kind : uint8_t { kCounter, kUpDownCounter, kGauge, kHistogram, kCompu
 
 // Storage of all families of a registry, and the lock for all set-up and scrapes.
 struct Storage {
-  struct alignas(64) GaugeCell {
-    std::atomic<double> value{0};
-  };
   Mutex mutex;
   CellPool cells GUARDED_BY(mutex);
-  std::deque<GaugeCell> gauges GUARDED_BY(mutex);  // never shrinks: handles point into it
-  std::vector<GaugeCell*> free_gauges GUARDED_BY(mutex);
+  prometheus::Registry gauges;
 };
 
 struct Series {
   CellRun cells;
-  Storage::GaugeCell* gauge = nullptr;
+  prometheus::Gauge* gauge = nullptr;
   std::function<double()> compute;
 
   template <typename Handle>
@@ -56,13 +52,14 @@ struct FamilyState {
   const prometheus::MetricType type;
   const LabelNames label_names;
   const std::vector<double> bounds;
+  prometheus::Family<prometheus::Gauge>* gauges = nullptr;  // of kGauge
   std::map<std::vector<std::string>, Series> series;  // by label values
 
   // These two take the lock.
   Series* find_or_add(std::span<const std::string_view> values);  // null when there are too many
   bool remove(std::span<const std::string_view> values);
 
-  // Needs the lock. A computed series leaves its value at 0 and itself in *computed.
+  // Needs the lock, and is not for kGauge. A computed series leaves its value at 0 and itself in *computed.
   struct Computed {
     size_t metric;  // its index in the result's metrics
     std::function<double()> function;

@@ -1,28 +1,20 @@
 #include "common/metrics/metrics.h"
 
+#include <prometheus/check_names.h>
 #include <prometheus/collectable.h>
+#include <prometheus/text_serializer.h>
 
 #include <algorithm>
-#include <cctype>
 #include <iterator>
 
 #include "common/base/check.h"
 #include "common/base/version.h"
 #include "common/metrics/families.h"
 #include "common/metrics/process.h"
-#include "common/metrics/text.h"
 
 namespace gatehouse::metrics {
 
 namespace {
-
-// [a-zA-Z_:][a-zA-Z0-9_:]*, labels without the colon: the Prometheus data model.
-bool valid_name(std::string_view name, bool colon) {
-  if (name.empty() || std::isdigit(static_cast<unsigned char>(name[0]))) return false;
-  return std::all_of(name.begin(), name.end(), [&](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) || c == '_' || (colon && c == ':');
-  });
-}
 
 prometheus::MetricType type_of(Kind kind) {
   switch (kind) {
@@ -35,8 +27,8 @@ prometheus::MetricType type_of(Kind kind) {
   }
 }
 
-// Puts the families of a part among those of the whole, both by name: Prometheus wants the series
-// of a name together.
+// Adds families to those of `whole`, which are sorted by name. Prometheus needs the series of a name
+// to be together.
 void merge(std::vector<prometheus::MetricFamily> part, const Labels& labels,
            std::vector<prometheus::MetricFamily>& whole) {
   for (prometheus::MetricFamily& family : part) {
@@ -76,18 +68,24 @@ struct Registry::State : prometheus::Collectable {
                 name);
       return &found->second;
     }
-    CHECK_MSG(valid_name(name, true), name);
-    for (const std::string& label : labels) CHECK_MSG(valid_name(label, false), label);
+    CHECK_MSG(prometheus::CheckMetricName(std::string(name)), name);
+    CHECK_MSG(help.find_first_of("\\\n") == std::string_view::npos, name);  // it is not escaped
+    for (const std::string& label : labels) CHECK_MSG(prometheus::CheckLabelName(label), label);
     if (kind == Kind::kHistogram) {
       CHECK_MSG(!bounds.empty() && bounds.size() <= kMaxBuckets, name);
       CHECK_MSG(
           std::adjacent_find(bounds.begin(), bounds.end(), std::greater_equal<>()) == bounds.end(),
           name);
     }
-    return &families
-                .try_emplace(std::string(name), storage, name, help, kind, type, std::move(labels),
-                             std::move(bounds))
-                .first->second;
+    FamilyState& added = families
+                             .try_emplace(std::string(name), storage, name, help, kind, type,
+                                          std::move(labels), std::move(bounds))
+                             .first->second;
+    if (kind == Kind::kGauge) {
+      added.gauges =
+          &prometheus::BuildGauge().Name(added.name).Help(added.help).Register(storage.gauges);
+    }
+    return &added;
   }
 
   FamilyState* family(std::string_view name, std::string_view help, Kind kind, LabelNames labels,
@@ -116,7 +114,7 @@ struct Registry::State : prometheus::Collectable {
     {
       const MutexLock lock(storage.mutex);
       for (const auto& [name, family] : families) {
-        if (family.series.empty()) continue;
+        if (family.series.empty() || family.kind == Kind::kGauge) continue;
         result.push_back(family.collect(&computed.emplace_back()));
       }
     }
@@ -128,6 +126,8 @@ struct Registry::State : prometheus::Collectable {
         result[i].metric[metric].gauge.value = value;
       }
     }
+    merge(storage.gauges.Collect(), {}, result);
+    if (process != nullptr) merge(process->Collect(), {}, result);
     for (const State* part : parts) merge(part->Collect(), part->part_labels, result);
     return result;
   }
@@ -135,7 +135,7 @@ struct Registry::State : prometheus::Collectable {
 
 Registry::Registry() : state_(std::make_unique<State>()) {}
 Registry::Registry(Registry& whole, Labels labels) : Registry() {
-  for (const auto& [name, value] : labels) CHECK_MSG(valid_name(name, false), name);
+  for (const auto& [name, value] : labels) CHECK_MSG(prometheus::CheckLabelName(name), name);
   state_->whole = whole.state_.get();
   state_->part_labels = std::move(labels);
   state_->whole->parts.push_back(state_.get());
@@ -196,14 +196,13 @@ void Registry::add_process_metrics() {
 
 std::string Registry::serialize() const {
   std::vector<prometheus::MetricFamily> all = state_->Collect();
-  if (state_->process != nullptr) {
-    std::vector<prometheus::MetricFamily> process = state_->process->Collect();
-    all.insert(all.end(), std::make_move_iterator(process.begin()),
-               std::make_move_iterator(process.end()));
-    std::sort(all.begin(), all.end(),
-              [](const auto& left, const auto& right) { return left.name < right.name; });
+  for (prometheus::MetricFamily& family : all) {
+    for (prometheus::ClientMetric& metric : family.metric)
+      std::sort(metric.label.begin(), metric.label.end());
+    std::ranges::sort(family.metric,
+                      [](const auto& a, const auto& b) { return a.label < b.label; });
   }
-  return exposition_text(std::move(all));
+  return prometheus::TextSerializer().Serialize(all);
 }
 
 }  // namespace gatehouse::metrics

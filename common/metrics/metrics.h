@@ -19,7 +19,6 @@
 // buckets, or for a name or label that Prometheus does not allow, is a bug of ours (CHECK).
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -33,6 +32,10 @@
 #include <vector>
 
 #include "common/metrics/cells.h"
+
+namespace prometheus {
+class Gauge;
+}
 
 namespace gatehouse::metrics {
 
@@ -64,22 +67,18 @@ class UpDownCounter {
   CellRun cell_;
 };
 
-// A value that is set. One cell for all threads: not for a hot path.
+// A value that is set. It is prometheus-cpp's, and shared by all threads: not for a hot path.
 class Gauge {
  public:
   Gauge() = default;
-  void set(double value) const {
-    if (value_ != nullptr) value_->store(value, std::memory_order_relaxed);
-  }
-  void add(double n) const {
-    if (value_ != nullptr) value_->fetch_add(n, std::memory_order_relaxed);
-  }
-  double value() const { return value_ == nullptr ? 0 : value_->load(std::memory_order_relaxed); }
+  void set(double value) const;
+  void add(double n) const;
+  double value() const;
 
  private:
   friend struct Series;
-  explicit Gauge(std::atomic<double>* value) : value_(value) {}
-  std::atomic<double>* value_ = nullptr;
+  explicit Gauge(prometheus::Gauge* gauge) : gauge_(gauge) {}
+  prometheus::Gauge* gauge_ = nullptr;
 };
 
 // Counts observations in buckets and sums them.
@@ -141,8 +140,7 @@ class Family {
   }
   Handle with(std::span<const std::string_view> values) const;
 
-  // Takes a series out of the scrape; false when there is none. Its handles must be dropped before:
-  // a later add is harmless to memory but may be counted by a series made afterwards.
+  // Takes a series out of the scrape; false when there is none. Its handles become invalid.
   bool remove(std::initializer_list<std::string_view> values) const {
     return remove(std::span<const std::string_view>(values.begin(), values.size()));
   }
@@ -195,8 +193,8 @@ class Registry {
   // each scrape; what cannot be read is left out. Once per registry.
   void add_process_metrics();
 
-  // The text exposition format 0.0.4 as Go's client library writes it (text.h): sorted, so that
-  // equal values give equal bytes. Content type: kTextContentType.
+  // The text exposition format, sorted, so that equal values give equal bytes. Content type:
+  // kTextContentType.
   std::string serialize() const;
 
  private:

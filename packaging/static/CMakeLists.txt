@@ -17,12 +17,21 @@ target_compile_definitions(static_support PRIVATE FMT_HEADER_ONLY)
 target_compile_options(static_support PRIVATE ${GATEHOUSE_COLD_FLAGS} -ffunction-sections -fdata-sections)
 target_link_libraries(static_support PRIVATE common_base spdlog::spdlog_header_only PkgConfig::openssl)
 
+# Nor has it a static prometheus-cpp. Without its source, which packaging/archive unpacks, the static programs do not link.
+file(GLOB_RECURSE prometheus_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/build/deps/prometheus-cpp/core/src/*.cc)
+if(prometheus_sources)
+  add_library(static_prometheus STATIC EXCLUDE_FROM_ALL ${prometheus_sources})
+  set_target_properties(static_prometheus PROPERTIES UNITY_BUILD ON EXPORT_COMPILE_COMMANDS OFF)
+  target_compile_options(static_prometheus PRIVATE -w -ffunction-sections -fdata-sections)
+  target_include_directories(static_prometheus PRIVATE $<TARGET_PROPERTY:prometheus-cpp::core,INTERFACE_INCLUDE_DIRECTORIES>)
+endif()
+
 add_custom_target(static-programs)
 foreach(program gatehouse-member gatehouse-proxy gatehousectl)
   sources_of(sources ${program})
   get_target_property(libraries ${program} LINK_LIBRARIES)
   add_executable(${program}-static EXCLUDE_FROM_ALL ${sources} $<TARGET_OBJECTS:static_support>)
-  target_link_libraries(${program}-static PRIVATE ${libraries})
+  target_link_libraries(${program}-static PRIVATE ${libraries} $<TARGET_NAME_IF_EXISTS:static_prometheus>)
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     target_link_options(${program}-static PRIVATE LINKER:-z,pack-relative-relocs)  # 0.9 MB smaller
   endif()

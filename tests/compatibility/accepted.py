@@ -10,4 +10,6 @@ FLAGS: list[Accepted] = [
       for program in ("Member", "Proxy") for flag in ("--cors", "--host-whitelist")),
 ]
 ROUTES: list[Accepted] = []
-METRICS: list[Accepted] = []
+METRICS: list[Accepted] = [
+    Accepted("scraped member etcd_debugging_lease_ttl_total", r"le=1\.048576e\+06 .* -> .*le=1048576 ", "Bucket bounds of a million or more"),
+]
