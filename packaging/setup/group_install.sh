@@ -14,6 +14,8 @@ cacert: $tls/ca.crt
 cert: $tls/proxy.crt
 key: $tls/proxy.key
 endpoints-auto-sync-interval: 1m
+services-group: '${address#group-}'
+mirror-borrow-for-watches: true
 # For a large fleet: fewer probes and connections, and as long a wait for a TLS handshake as a busy member allows.
 connect-timeout: 10s
 health-check-interval: 10s
@@ -32,15 +34,9 @@ install_group_files() {
   has_settings "$proxy_file" || group_proxy_settings | for_group gatehouse-proxy write "$proxy_file"
   [ ! -e "$id_file" ] || grep -qxF "user: $(bundled USER)" "$proxy_file" || touch "$marker"
   put_lines "$proxy_file" 'endpoints: ' "$(bundled ENDPOINTS)" 'user: ' "$(bundled USER)" 'password: ' "'$(bundled PASSWORD)'"
-  # An earlier release ignores an unknown variable, but would refuse the same setting in the configuration file.
   has_settings "$proxy" || write "$proxy" <<END
 # Written by gatehouse-setup. The other settings are in the configuration file.
 GATEHOUSE_PROXY_CONFIG_FILE=$proxy_file
-GATEHOUSE_PROXY_SERVICES_GROUP=${address#group-}
-GATEHOUSE_PROXY_MIRROR_BORROW_FOR_WATCHES=true
-GATEHOUSE_PROXY_SERVICES_TRACK_LOST_HOSTS=false
-GATEHOUSE_PROXY_METRICS_IDLE_METHODS=false
-GATEHOUSE_PROXY_OUTAGE_WAIT=1h
 END
 }
 

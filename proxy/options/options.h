@@ -62,7 +62,7 @@ struct Destination {
   std::chrono::milliseconds slow_start_window{10'000};  // 0: off
   std::chrono::milliseconds health_check_interval{2000};
   std::chrono::milliseconds connect_timeout{5000};
-  std::chrono::milliseconds outage_wait{15'000};  // 0: off
+  std::chrono::milliseconds outage_wait{3'600'000};  // 0: off
 
   // TLS towards members; used for endpoints that say https:// or unixs:, and for those that do not
   // say when tls_unless_stated (--cacert, --cert or --key is given, as in etcd's client).
@@ -95,7 +95,7 @@ struct Options : Destination {
   std::string listen_addr;                     // the same as written, for the log
   bool listen_addr_given = false;
   std::optional<net::Address> metrics_address;
-  bool metrics_idle_methods = true;
+  bool metrics_idle_methods = false;
   std::string resolver_address;  // advertise_client_url without a scheme that was not given
   std::string resolver_prefix;                         // "": this proxy is not registered
   int64_t resolver_ttl_s = 0;                          // at least 1 where there is a prefix

@@ -74,7 +74,7 @@ OptionList listening() {
        "TTL of the --resolver-prefix registration, in seconds"},
       {"metrics-addr", Type::kString, "", group,
        "additional URL that serves /metrics and the health checks, but not the API"},
-      {"metrics-idle-methods", Type::kBool, "true", group,
+      {"metrics-idle-methods", Type::kBool, "false", group,
        "export the series of each gRPC method and REST route before its first call; there are "
        "about 2,000"},
       {.name = "max-concurrent-streams",
@@ -125,11 +125,10 @@ OptionList listening() {
        .validate = above_zero},
       {.name = "max-request-bytes",
        .type = Type::kBytes,
-       .default_text = "1.5MiB",
+       .default_text = "10MiB",
        .group = group,
-       .help =
-           "maximum size of a client request; if unset, it is raised to --max-send-bytes, which "
-           "is 10MiB by default; as in etcd, gRPC messages may be 512KiB larger",
+       .help = "maximum size of a client request; if unset, it follows --max-send-bytes down to "
+               "1.5MiB; as in etcd, gRPC messages may be 512KiB larger",
        .validate = within<1, kMaxRequestBytes>},
       {"enable-v2", Type::kBool, "false", group, "serve the v2 API (/v2/keys) from the v3 store"},
       {.name = "v2-key-prefix",
@@ -259,7 +258,7 @@ OptionList members() {
        .validate = above_zero},
       {.name = "outage-wait",
        .type = Type::kDuration,
-       .default_text = "15s",
+       .default_text = "1h",
        .group = group,
        .help = "time after the last member becomes unreachable during which gRPC calls wait and "
                "streams stay open; 0 disables waiting",
@@ -418,7 +417,8 @@ OptionList services() {
        "name of this host's group of application hosts; the host is then listed even without "
        "services, and Prometheus can discover it"},
       {"services-track-lost-hosts", Type::kBool, "true", group,
-       "record and export the lost hosts of the whole cluster; a few proxies are enough for that"},
+       "record and export the lost hosts of the whole cluster; a few proxies are enough for that, "
+       "so the default is false with --services-group"},
       {.name = "services-retention",
        .type = Type::kDuration,
        .default_text = "72h",

@@ -226,9 +226,11 @@ void Translator::services() {
       std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-linger"));
   options_.services_retention =
       std::chrono::duration_cast<std::chrono::seconds>(settings_.duration("services-retention"));
-  options_.services_track_lost_hosts = settings_.boolean("services-track-lost-hosts");
   options_.services_socket = settings_.string("services-socket");
   options_.services_group = settings_.string("services-group");
+  options_.services_track_lost_hosts = settings_.is_set("services-track-lost-hosts")
+                                           ? settings_.boolean("services-track-lost-hosts")
+                                           : options_.services_group.empty();
   if (!options_.services_group.empty()) {
     wrong("services-group",
           agent::check_label(options_.services_group).with_context("--services-group"));
@@ -243,6 +245,8 @@ void Translator::services() {
 void Translator::request_size() {
   options_.max_request_bytes = settings_.uint64("max-request-bytes");
   if (settings_.is_set("max-request-bytes")) return;
+  constexpr uint64_t kDefaultOfEtcd = uint64_t{1536} * 1024;
+  options_.max_request_bytes = kDefaultOfEtcd;
   const auto follow = [this](const Destination& destination) {
     options_.max_request_bytes = std::max(options_.max_request_bytes,
                                           std::min(destination.max_send_bytes, kMaxRequestBytes));
@@ -293,6 +297,11 @@ void Translator::effective() {
   for (auto& [name, text] : options_.effective) {
     if (name == "endpoints") text = text_of(options_.endpoints);
     if (name == "advertise-client-url") text = options_.advertise_client_url;
+    if (name == "max-request-bytes") {
+      text = config::value_text(config::Type::kBytes, config::Value(options_.max_request_bytes));
+    }
+    if (name == "services-track-lost-hosts")
+      text = options_.services_track_lost_hosts ? "true" : "false";
   }
   for (size_t i = 0; i < options_.routes.size(); ++i) {
     const Options::Route& route = options_.routes[i];

@@ -388,8 +388,8 @@ class Fleet(TroubleCase):
 
     def test_an_application_host_leaves_the_fleet_to_others(self):
         self.admin('put /skydns-hosts/known/g:gone@1 {"host_name":"gone","retention":3600}')
-        host = self.host(unchecked("web", instance="a"), "--services-group=g", "--services-track-lost-hosts=false",
-                         "--metrics-idle-methods=false", f"--dns-addr=127.0.0.1:{cluster.free_port()}", "--dns-zones=cluster.local")
+        host = self.host(unchecked("web", instance="a"), "--services-group=g",
+                         f"--dns-addr=127.0.0.1:{cluster.free_port()}", "--dns-zones=cluster.local")
         self.settle(a_web="healthy")
         time.sleep(3)  # three polls of a proxy that tracks hosts
         self.assertEqual(self.admin("get --prefix /skydns-hosts/lost/"), "")
