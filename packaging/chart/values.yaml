@@ -63,8 +63,6 @@ tls:
 auth:
   enabled: true  # creates the users root and proxy; requires TLS
   proxyPasswordSecret: ""  # your own Secret with the key "password"; default: generated
-  # Provides a static /bin/busybox to the Job that creates the users, only if image.tag is set and lacks the chart's version.
-  shellImage: busybox:1.37.0-musl  # may be empty for images of 0.4.0 or later
 
 networkPolicy:
   enabled: true

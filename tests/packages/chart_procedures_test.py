@@ -84,11 +84,8 @@ class Procedures(controllers.Case):
 
         self.unpack_release()
         # With the state "new", the members also read the record of the first start.
-        for values in ("image.tag=stable,auth.shellImage=", "image.tag=stable,auth.shellImage=registry.example/busybox"):
-            pinned = f"{values},member.initialClusterState=existing"
-            self.assertEqual(pods("packaging/chart", pinned), pods("old/packaging/chart", pinned))
-        for values in ("image.tag=", f"image.tag={self.version}-nonroot", "image.tag=stable,auth.shellImage="):
-            self.assertNotIn("initContainers", pods("packaging/chart", values)["Job"]["spec"])
+        pinned = "image.tag=stable,auth.shellImage=,member.initialClusterState=existing"
+        self.assertEqual(pods("packaging/chart", pinned), pods("old/packaging/chart", pinned))
 
     def test_members_that_lose_all_volumes_found_no_second_cluster(self) -> None:
         self.assertNotIn("helm.sh/hook", self.shell("helm template gatehouse packaging/chart"))  # they would be applied at once
@@ -110,7 +107,7 @@ class Procedures(controllers.Case):
                    f"{WAIT}; {CTL} put key kept")
         secrets = self.secrets() | {"gatehouse-started": {"state": base64.b64encode(b"existing").decode()}}
         self.shell("helm upgrade gatehouse $(packaging/pack-chart .) --reuse-values "
-                   f"--set image.tag=pinned,auth.shellImage= {WAIT}")
+                   f"--set image.tag=pinned {WAIT}")
         first = self.running["gatehouse-member-0"]
         assert first.container
         self.assertEqual(first.container.environment["ETCD_INITIAL_CLUSTER_STATE"], "existing")

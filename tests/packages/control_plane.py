@@ -150,16 +150,6 @@ class Case(containers.Case):
             variables[entry["name"]] = value
         return variables
 
-    def run_init_container(self, spec: dict, main: containers.Container, paths: dict[str, str]) -> None:
-        """Debian's static BusyBox stands in for the image. `paths` tells where the main container has each volume."""
-        self.assertRegex(spec["image"], "^busybox:")
-        containers.require("busybox")
-        root = self.work / "busybox"
-        (root / "bin").mkdir(parents=True, exist_ok=True)
-        shutil.copy("/bin/busybox", root / "bin")
-        mounts = {mount["mountPath"]: main.mounts[paths[mount["name"]]] for mount in spec["volumeMounts"]}
-        dataclasses.replace(main, root=root, directory="/", environment={}, mounts=mounts).run(*spec["command"])
-
     def start_pod(self, name: str, pod: dict, tag: str = "") -> Pod:
         """Runs the pod's command with its user, variables and volumes. Each start gets a new address."""
         (spec,) = pod["containers"]
@@ -175,8 +165,6 @@ class Case(containers.Case):
         container.mounts = {"/etc/resolv.conf": self.resolv_conf, "/etc/hosts": hosts,
                             **{mount["mountPath"]: self.volume(name, pod, mount["name"]) for mount in spec.get("volumeMounts", [])}}
         command = [expand(word, container.environment) for word in spec["command"]]
-        for init in pod.get("initContainers", []):
-            self.run_init_container(init, container, {mount["name"]: mount["mountPath"] for mount in spec["volumeMounts"]})
         argv = container.argv(*command)
         if spec.get("stdin") and spec.get("stdinOnce"):
             pipe = self.work / f"stdin-{name}"
