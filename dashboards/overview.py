@@ -37,7 +37,7 @@ OVERVIEW = Dashboard("gatehouse-overview", "Gatehouse / Overview", MEMBER_JOBS, 
               "A proxy that is no longer scraped is listed until it leaves the selected time range, unless it was "
               "discovered through /cluster/hosts.", "gatehouse-proxy", 18, "{{instance}}", NONE_REPORTED),
         tiles("Services with problems", health.SERVICES,
-              "Down: no instance is healthy. Run `gatehousectl service list --cluster --state all` for the causes.",
+              "Down: no instance is healthy. Run `gatehousectl service list --cluster` for the causes.",
               "gatehouse-proxy", 24, "{{job}} {{service}}", NONE_REPORTED),
         tiles("Firing alerts", health.ALERTS, "Requires the rule files. The manual's alerts.md has the remedies.", None, 12,
               "{{job}} {{alertname}}", NONE_REPORTED),

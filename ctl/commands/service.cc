@@ -200,8 +200,7 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
     JsonValue page;
     CTL_RETURN_IF_FAILED(proxy.list(page));
     Outstanding left;
-    bool listed =
-        id.empty();  // a proxy of 0.4.0 lists no service until it knows the host's address
+    bool listed = id.empty();
     for (const JsonValue& service : page["items"].elements()) {
       const std::string name = service_id(service);
       if (!id.empty() && name != id) continue;

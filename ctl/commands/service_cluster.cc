@@ -169,26 +169,16 @@ Exit run_service_list_cluster(Invocation& in) {
   CTL_RETURN_IF_FAILED(service_filter_of(in, {"service", "tag", "state"}, filter));
   LocalProxy proxy;
   CTL_RETURN_IF_FAILED(uses_endpoints(in) ? in.connect() : proxy.connect(in));
-  const auto list = [&](JsonValue& result) {
-    return uses_endpoints(in) ? list_from_endpoints(in, filter, result)
-                              : list_from_proxy(in, proxy, filter, result);
-  };
+  if (filter.states.empty()) filter.states = {"all"};
   JsonValue page;
-  CTL_RETURN_IF_FAILED(list(page));
+  CTL_RETURN_IF_FAILED(uses_endpoints(in) ? list_from_endpoints(in, filter, page)
+                                          : list_from_proxy(in, proxy, filter, page));
   const std::string warning = page["warning"].text();
   for (const auto& state : page["unlisted"].elements()) {
     // An empty list would say that nothing is lost.
     if (state.text() == "lost" && !filter.names("all")) return {kExitError, warning};
   }
   warn_escaped(warning);
-  if (filter.states.empty() && warning.empty()) {
-    filter.states = {"lost"};
-    JsonValue lost;
-    static_cast<void>(list(lost));  // a proxy of 0.2.0 refuses that state
-    if (const size_t count = lost["instances"].elements().size(); count > 0) {
-      warn_escaped("lost instances are not shown (" + std::to_string(count) + "); add --state all");
-    }
-  }
   std::vector<std::vector<std::string>> rows;
   for (const JsonValue& instance : page["instances"].elements()) {
     std::vector<std::string>& row = rows.emplace_back();

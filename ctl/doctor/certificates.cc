@@ -64,8 +64,7 @@ std::vector<Expiry> host_expiries(Client& client) {
       what += (i > 0 ? ", " : "") + hosts[i];
     if (hosts.size() > kNamesShown)
       what += " and " + std::to_string(hosts.size() - kNamesShown) + " more";
-    found.push_back(
-        {escape_cell(what), static_cast<double>(key.second), /*note_only=*/key.first.empty()});
+    found.push_back({escape_cell(what), static_cast<double>(key.second)});
   }
   return found;
 }

@@ -13,8 +13,6 @@ namespace gatehouse::ctl {
 struct Expiry {
   std::string what;
   double unix_s = 0;
-  // Not part of the examined cluster, and possibly short-lived by design.
-  bool note_only = false;
 };
 
 // The files that a Gatehouse member or proxy has loaded.

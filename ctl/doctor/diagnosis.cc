@@ -15,10 +15,9 @@ namespace gatehouse::ctl {
 namespace {
 
 constexpr double kSecondsPerDay = 86'400;
-// Scripts rely on the exit code at these limits, which are stricter than the critical alerts.
+// These limits are stricter than the critical alerts, so that they warn earlier.
 constexpr double kExpiryProblemSeconds = 7 * kSecondsPerDay;
 constexpr double kQuotaProblemShare = 0.9;
-constexpr double kSyncProblemSeconds = 0.512;
 constexpr double kMinSyncSamples = 100;
 constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
 constexpr double kMaxSnapshotFailures = 1;
@@ -391,7 +390,7 @@ class Diagnosis {
       if (p99 > kFsyncWarningSeconds &&
           member.metrics.value(sync_metric + "_count") >= kMinSyncSamples) {
         findings_.push_back(
-            {p99 > kSyncProblemSeconds ? Verdict::kProblem : Verdict::kNote, "disks",
+            {Verdict::kProblem, "disks",
              member.name + ": WAL sync p99 is about " + rounded(p99 * 1000) + " ms",
              "run check disk on its host; give the WAL a faster or dedicated disk"});
       }
@@ -542,20 +541,19 @@ class Diagnosis {
   }
 
   void check_certificates(double now_unix_s) {
-    std::set<std::tuple<double, std::string, bool>> soonest_first;
+    std::set<std::pair<double, std::string>> soonest_first;
     for (const Expiry& expiry : survey_.expiries) {
-      soonest_first.emplace(expiry.unix_s - now_unix_s, expiry.what, expiry.note_only);
+      soonest_first.emplace(expiry.unix_s - now_unix_s, expiry.what);
     }
-    for (const auto& [left, what, note_only] : soonest_first) {
+    for (const auto& [left, what] : soonest_first) {
       const std::string text = what + (left > 0 ? " expires in " + time_text(left)
                                                 : " expired " + time_text(-left) + " ago");
       if (left >= kExpiryWarningSeconds) return otherwise_ok("certificates", text);
-      findings_.push_back(
-          {!note_only && left < kExpiryProblemSeconds ? Verdict::kProblem : Verdict::kNote,
-           "certificates", text,
-           std::string("renew it and replace the file, without a restart, as in ") +
-               (left > 0 ? "docs/credentials.md#renew-certificates"
-                         : "docs/credentials.md#expired-certificates")});
+      findings_.push_back({left < kExpiryProblemSeconds ? Verdict::kProblem : Verdict::kNote,
+                           "certificates", text,
+                           std::string("renew it and replace the file, without a restart, as in ") +
+                               (left > 0 ? "docs/credentials.md#renew-certificates"
+                                         : "docs/credentials.md#expired-certificates")});
     }
     if (!members_.empty()) otherwise_ok("certificates", "none seen");
   }

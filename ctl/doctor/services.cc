@@ -45,7 +45,7 @@ void check_services(Client& client, std::vector<Finding>& findings) {
   }
   if (const std::set<std::string> services = services_down(instances); !services.empty()) {
     findings.push_back({Verdict::kNote, "services", "no registered instance: " + some_of(services),
-                        "run gatehousectl service list --cluster --state all"});
+                        "run gatehousectl service list --cluster"});
   }
 }
 

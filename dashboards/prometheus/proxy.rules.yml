@@ -169,7 +169,7 @@ groups:
           summary: A service has no healthy instance.
           description: "Every instance of {{ $labels.service }} is failing, lost or drained."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#services-and-templates'
-          action: "Run `gatehousectl service list --cluster --state all` for the cause of each."
+          action: "Run `gatehousectl service list --cluster` for the cause of each."
       - alert: GatehouseTemplateOutOfDate
         expr: gatehouse_proxy_template_current == 0
         for: 5m

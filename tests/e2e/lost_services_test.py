@@ -23,7 +23,7 @@ class Lost(HostCase):
         self.assertTrue(died <= datetime.datetime.fromisoformat(lost["lost_at"]).timestamp() <= time.time())
         self.assertEqual(self.listed(""), {"a_web": {"service": "web.cluster.local", "instance": "a", "address": "127.0.0.1:80",
                                                      "state": "healthy", "reason": "", "tags": []}})
-        self.assertIn("--state all", self.service(one, "list", "--cluster")[2])
+        self.assertEqual(self.service(one, "list", "--cluster")[1].count(", lost, "), 2)
         self.assertEqual(self.admin("service list --cluster --state=lost").count(f"host {HOST} stopped"), 2)
         self.assertEqual([len(self.fetch(one.port, f"/services{query}")[1]) for query in ("", "?state=lost", "?state=all")], [1, 2, 3])
 

@@ -102,7 +102,7 @@ class Procedures(ProceduresCase):
         self.assertIn("requires TLS", self.sh(f"{service} list", 1))
         shell = self.block("production.md", "Commands on a host")
         self.sh(f"{shell}cluster/ctl user add other --no-password; {service} add web --port 80 --check none")
-        self.assertIn("drained", self.sh(f"{shell}{service} drain web; {service} drain --host; {service} list --cluster --state all"))
+        self.assertIn("drained", self.sh(f"{shell}{service} drain web; {service} drain --host; {service} list --cluster"))
         self.sh(f"{shell}{service} resume --host; {service} resume web; {service} add worker --port 81 --check ttl:1h")
         self.sh(f"{shell}{service} pass worker\n" + self.block("reference/services.md", "TTL checks").replace("http:", "https:").replace("curl", "tlscurl -f"))
         self.assertIn("no registered instance: worker.cluster.local", wait_for(
