@@ -1,7 +1,7 @@
 # The part of --install that decides who is admitted: revocation lists, the token key and the proxy's account.
 # shellcheck disable=SC2154  # install.sh sets the paths
 
-# These files have their own checksums, so that the --install of 0.2.0 can ignore them.
+# These files have their own checksums, because stored bundles do, and the --install of 0.6.0 requires it.
 unpack_optional() {
   echo 0 >"$work/withdrawals"
   grep -qx SHA256SUMS.optional "$work/names" || return 0
@@ -85,12 +85,8 @@ bundled() { setting "GATEHOUSE_PROXY_$1" "$work/gatehouse-proxy"; }
 is_in_proxy_file() { [ -e "$proxy_file" ] && [ -z "$(setting "GATEHOUSE_PROXY_$1" "$proxy")" ]; }
 
 install_proxy_settings() {
-  if [ -e "$work/token.key" ]; then
-    put_lines "$proxy_file" 'endpoints: ' "$(bundled ENDPOINTS)" 'user: ' "$(bundled USER)" 'password: ' "'$(bundled PASSWORD)'"
-    { grep -Ev '^GATEHOUSE_PROXY_(ENDPOINTS|USER|PASSWORD)=' "$work/gatehouse-proxy" && echo "GATEHOUSE_PROXY_CONFIG_FILE=$proxy_file"; } | write "$proxy"
-  else
-    write "$proxy" <"$work/gatehouse-proxy"
-  fi
+  put_lines "$proxy_file" 'endpoints: ' "$(bundled ENDPOINTS)" 'user: ' "$(bundled USER)" 'password: ' "'$(bundled PASSWORD)'"
+  { grep -Ev '^GATEHOUSE_PROXY_(ENDPOINTS|USER|PASSWORD)=' "$work/gatehouse-proxy" && echo "GATEHOUSE_PROXY_CONFIG_FILE=$proxy_file"; } | write "$proxy"
 }
 
 # A rotation changes the user's name with its password. The marker makes an interrupted run apply the change.

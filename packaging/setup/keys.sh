@@ -67,7 +67,7 @@ print_withdrawals() {
   done
 }
 
-# Writes the files that are the same in all bundles. Those in $work/optional are unknown to the --install of 0.2.0.
+# Writes the files that are the same in all bundles. Those in $work/optional have their own checksums.
 stage_trust() {
   mkdir "$work/trust" "$work/optional"
   ensure_lists "$dir/pki"

@@ -10,6 +10,8 @@ import socket
 import ssl
 import subprocess
 
+import yaml
+
 from tests.e2e import pki, support
 from tests.e2e.cert_command_test import CA
 from tests.lib import cluster
@@ -55,6 +57,9 @@ class SetupCase(support.Case):
 
     def settings(self, unit: str, host: str = HOSTS[0]) -> dict[str, str]:
         return dict(re.findall(r"^(\w+)=(.*)", (self.home / host / f"default/gatehouse-{unit}").read_bytes().decode(), re.MULTILINE))
+
+    def proxy_setting(self, name: str) -> str:
+        return yaml.safe_load((self.home / HOSTS[0] / "gatehouse/proxy.yaml").read_text())[name]
 
     def files(self, directory: str) -> dict[pathlib.Path, bytes]:
         return {file: file.read_bytes() for file in (self.home / directory).rglob("*") if file.is_file()}
@@ -129,8 +134,8 @@ class Mistakes(SetupCase):
         self.sh(f"touch cluster/state/started; {bundles} {EXTRA}")
         self.install()
         self.assertRegex(self.sh(f"cat {host}/gatehouse/prometheus.yml"), f"(?s){EXTRA}:2379'.*{EXTRA}:23791'.*alerting")
-        self.assertIn(EXTRA, self.settings("proxy")["GATEHOUSE_PROXY_ENDPOINTS"])
-        self.sh(f"sed -i '/ENDPOINTS=/s/$/,own:1/' {host}/default/gatehouse-proxy; gatehouse-setup --bundles cluster --retire {EXTRA}")
+        self.assertIn(EXTRA, self.proxy_setting("endpoints"))
+        self.sh(f"sed -i '/^endpoints:/s/$/,own:1/' {host}/gatehouse/proxy.yaml; gatehouse-setup --bundles cluster --retire {EXTRA}")
         self.install()
         self.assertIn("your own list", self.output)
         self.assertNotIn(EXTRA, self.sh(f"cat {host}/gatehouse/prometheus.yml {host}/default/gatehouse-member"))
@@ -185,7 +190,7 @@ class Mistakes(SetupCase):
                 self.assertNotIn("complete", said)
             self.assertIn("complete", said)
         self.assertIn("To start", said)
-        self.assertEqual(self.settings("proxy")["GATEHOUSE_PROXY_PASSWORD"], self.sh("cat cluster/state/proxy-password").strip())
+        self.assertEqual(self.proxy_setting("password"), self.sh("cat cluster/state/proxy-password").strip())
 
     def test_setup_without_bundles(self) -> None:
         self.sh("gatehouse-setup --local 2; gatehouse-setup --force a.example 127.0.0.1")
@@ -407,7 +412,7 @@ class Running(SetupCase):
         wait_for(lambda: all(self.served(port, name) not in (None, old[port]) for port, name in ports.items()), "the new certificates")
 
     def check_secrets(self) -> None:
-        secrets = [S3_SECRET, self.settings("proxy")["GATEHOUSE_PROXY_PASSWORD"], "PRIVATE KEY"]
+        secrets = [S3_SECRET, self.proxy_setting("password"), "PRIVATE KEY"]
         public = [self.output, (self.home / "argv").read_text(), *(daemon.log() for daemon in self.daemons)]
         public += [text.decode() for file, text in (self.files("cluster") | self.files(HOSTS[0])).items() if file.stat().st_mode & 0o077]
         self.assertEqual([secret for secret in secrets if secret in "".join(public)], [])
