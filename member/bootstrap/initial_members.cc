@@ -40,13 +40,8 @@ Result<InitialMembers> choose_initial_members(const Options& options,
     return InitialMembers{std::move(running->members), running->id};
   }
   const auto check = [&](const membership::Resolve& resolve) {
-    const Status checked = membership::check_new_cluster(
-        *initial, options.name, url_texts(options.initial_advertise_peer_urls), resolve);
-    // The member's name in --initial-cluster may be an alias of localhost.
-    const bool local =
-        !checked.ok() && options.advertises_default_route &&
-        membership::check_new_cluster(*initial, options.name, {kDefaultPeerUrl}, resolve).ok();
-    return local ? Status() : checked;
+    return membership::check_new_cluster(*initial, options.name,
+                                         url_texts(options.initial_advertise_peer_urls), resolve);
   };
   GATEHOUSE_RETURN_IF_ERROR(compare_when_resolved(check, logger));
   const uint64_t id =

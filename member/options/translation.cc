@@ -176,15 +176,11 @@ void translate_auto_compaction(const OptionValues& values, Options::AutoCompacti
 }
 
 // Like etcd, a member that listens on 0.0.0.0 and advertises no peer URL advertises the address of
-// its default route. Unlike etcd, it does so only where --initial-cluster contradicts localhost:
-// other configurations have always started with that URL, and their IDs are derived from it.
-void advertise_default_route(Options* options) {
+// its default route.
+void advertise_default_route(const OptionValues& values, Options* options) {
   std::vector<Url>& advertised = options->initial_advertise_peer_urls;
-  const auto own = options->initial_members.find(options->name);
-  if (url_texts(advertised) != std::vector<std::string>{kDefaultPeerUrl} ||
-      options->listen_peer_urls.empty() || options->listen_peer_urls.front().host != "0.0.0.0" ||
-      own == options->initial_members.end() ||
-      std::ranges::any_of(own->second, &Url::is_loopback)) {
+  if (values.is_set("initial-advertise-peer-urls") || advertised.empty() ||
+      options->listen_peer_urls.empty() || options->listen_peer_urls.front().host != "0.0.0.0") {
     return;
   }
   const Result<std::string> address = net::default_route_address();
@@ -301,10 +297,11 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
   options->discovery_srv = values.string("discovery-srv");
   options->discovery_srv_name = values.string("discovery-srv-name");
 
+  advertise_default_route(values, options);
   options->initial_cluster = values.string("initial-cluster");
   // As in etcd, a member that says no more than its name starts a cluster of its own; the same text
   // given by hand is taken for the default.
-  if (options->name != "default" &&
+  if ((options->name != "default" || options->advertises_default_route) &&
       options->initial_cluster == std::string("default=") + kDefaultPeerUrl) {
     options->initial_cluster.clear();
     for (const std::string& url : url_texts(options->initial_advertise_peer_urls)) {
@@ -322,7 +319,6 @@ void translate_cluster(const OptionValues& values, Options* options, config::Mis
   auto members = parse_initial_cluster(options->initial_cluster);
   if (members.ok()) {
     options->initial_members = *std::move(members);
-    advertise_default_route(options);
   } else {
     mistakes->add("initial-cluster", members.status());
   }
