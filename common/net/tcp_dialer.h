@@ -1,9 +1,8 @@
 // TcpDialer: connects to TCP and Unix addresses, with TLS where asked.
 //
-// Where the environment names an HTTP proxy, a direct connection is still tried first: release
-// 0.2.0 ignored these variables, and its installations must keep working. The proxy is asked for a
-// tunnel if that attempt fails or is slow, unless this process has ever reached the address
-// directly.
+// Where the environment names an HTTP proxy, a direct connection is still tried first, because hosts
+// set these variables for other programs. The proxy is asked for a tunnel if that attempt fails or is
+// slow, unless this process has ever reached the address directly.
 #pragma once
 
 #include <cstdint>

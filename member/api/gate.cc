@@ -43,7 +43,7 @@ rpc::Metadata history_metadata(const rpc::Method& method, const membership::Clus
   rpc::Metadata metadata = {
       {std::string(etcd::kHistoryKey), etcd::encode_history(cluster.history())},
       {std::string(etcd::kHasLeaderKey), progress.leader != 0 ? "true" : "false"}};
-  // Proxies of release 0.2.0 would pass an unknown key of a watch on to their clients.
+  // Only the probes of proxies need to know why a member stops.
   if (method.name != "Status") return metadata;
   for (const etcd::Condition& each : progress.conditions.all()) {
     if (each.stops_member) metadata.emplace_back(etcd::kStoppedByKey, each.cause);

@@ -260,7 +260,7 @@ def only_an_http_proxy_connects_the_hosts(site):
 
 
 def http_proxy_that_refuses_everything(site):
-    """Release 0.2.0 ignored the variables, so a host may have them set for other programs."""
+    """A host may have the variables set for other programs."""
     address = http_proxy.serve(site)
     for host in site.lan.hosts:
         host.set_environment(https_proxy=address, http_proxy=address)

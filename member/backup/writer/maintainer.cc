@@ -11,7 +11,7 @@ constexpr uint64_t kReadBytesPerMs = 64'000;
 constexpr uint64_t kCheckIntervalMs = 30'000;
 constexpr uint64_t kFirstRecheckMs = 200;
 constexpr uint64_t kRereadIntervalMs = 3'600'000;
-// The writer may run a release that does not check.
+// After these times without a verdict from the writer, a member checks the target itself.
 constexpr uint64_t kFirstVerdictWaitMs = 3'000;
 constexpr uint64_t kNextVerdictWaitMs = 300'000;
 constexpr uint64_t kTidyIntervalMs = 120'000;
