@@ -15,6 +15,7 @@ from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64, try_post
 
 TIMEOUT_S = 10.0
+RESUMPTION_S = 10.0  # for which the proxy looks for another member before it ends a stream
 
 
 def query(**fields):
@@ -303,6 +304,7 @@ class WatchGet(Case):
         source = self.source(proxy.port, query(key="k"))
         source.read()
         own.stop()
+        source.connection.sock.settimeout(RESUMPTION_S + TIMEOUT_S)
         kind, _, data = source.read()
         self.assertEqual(kind, "error")
         self.assertIn("error", data)

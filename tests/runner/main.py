@@ -1,6 +1,7 @@
 """Builds and runs the tests. Without arguments, runs the default stage. Unknown options are passed to CTest."""
 
 import argparse
+import contextlib
 import os
 import pathlib
 import re
@@ -9,6 +10,7 @@ import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 
 import catalog
 import programs
@@ -34,6 +36,20 @@ def outputs_of(build: pathlib.Path) -> dict[str, str]:
     listing = subprocess.check_output(["ninja", "-C", build, "-t", "targets", "all"], text=True)
     pairs = (line.rpartition(": ") for line in listing.splitlines())
     return {path: rule for path, _, rule in pairs if rule != "phony" and not path.startswith("/")}
+
+
+def needs_compiling(units: list[Test]) -> bool:
+    plan = subprocess.check_output(["ninja", "-C", units[0].build, "-n", *(test.name for test in units)], text=True)
+    return "Building CXX object tests/" in plan
+
+
+@contextlib.contextmanager
+def compiling_when_idle(units: list[Test]) -> Iterator[None]:
+    """Errors are left for the next build to report."""
+    script = 'source tests/lib/dependencies.sh; source cmake/build.sh; exec chrt --idle 0 ninja -j "$(nproc)" "$@"'
+    with subprocess.Popen(["bash", "-c", script, "bash", "-C", units[0].build, *(test.name for test in units)], stdout=subprocess.DEVNULL):
+        yield
+        print("Waiting for the unit tests to compile", flush=True)
 
 
 class Runner:
@@ -99,10 +115,22 @@ class Runner:
             return
         shell("install_dependencies", *queue.packages)
         self.fetch_prerequisites(queue)
-        if targets:
-            shell("build_preset", preset, "--", *targets)
+        directory = ROOT / "build/stages" / queue.summary / preset
+        units = [test for test in tests if test.is_gtest]
+        scripts = [test for test in tests if not test.is_gtest]
+        # The scripts of the default stage leave the cores idle for long enough to compile the unit tests.
+        overlaps = list(parts) == ["default"] and scripts and units and needs_compiling(units)
+        first = sorted({target for test in scripts for target in stages.targets_of(test, outputs)}) if overlaps else targets
+        if first:
+            shell("build_preset", preset, "--", *first)
         built = time.monotonic()
-        seconds = self.run_ctest(ROOT / "build/stages" / queue.summary / preset, queue, tests)
+        if overlaps:
+            with compiling_when_idle(units):
+                seconds = self.run_ctest(directory, queue, scripts)
+            shell("build_preset", preset, "--", *targets)
+            seconds |= self.run_ctest(directory.with_name(f"{preset}-units"), queue, units)
+        else:
+            seconds = self.run_ctest(directory, queue, tests)
         self.times.append(f"Preset {preset}: {built - began:.0f} s to fetch and build, {time.monotonic() - built:.0f} s to test")
         for name in parts:
             own = {test.name for test in by_stage[name]}

@@ -36,7 +36,7 @@ LATEST_RELEASE = "tests/compatibility/previous_release programs"
 
 STAGES = {
     "default": Stage("most unit tests, released data and the main tests of whole programs",
-                     needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=2),
+                     needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=4),
     "lint": Stage("linters on the lines since the latest release, and clang's syntax check", (r"lint/(?!includes$).*",),
                   packages=("lint", "node"), jobs_per_core=1),
     "integration": Stage("the rest of CI's release build: simulator seeds, faults, overload, and comparisons with etcd 3.7 and the "
@@ -98,12 +98,15 @@ EXTRAS = {
     r"ui/.*": Stage("Chromium", packages=("browser",)),
     r"guest/.*|examples/zero-downtime": Stage("qemu and the latest release", packages=("guest",), needs=(LATEST_RELEASE,)),
 }
+MAX_SHARED_JOBS_PER_CORE = 2  # beside the tests of another stage, which wait less
 CI_STAGES = ("default", "lint", "integration", "asan")
-# Tests of a minute or more start first, so that no stage ends with one of them alone. CTest knows durations only from an
+# The longest tests of each stage start first, so that no stage ends with one of them alone. CTest knows durations only from an
 # earlier run in the same directory.
 LONG = (r"lint/(tidy|clang)|[at]san/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
         r"e2e/(mirror_auth|broken_responses|auth_changes.*|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
-        r"e2e/proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief")
+        r"e2e/proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief|"
+        r"cluster/(released|founder|remedies)|e2e/((lost|local)_services|mirror_proofs|borrowed_mirrors|(backup_)?restore|watch_get|"
+        r"wrong_cluster|upgrade|tutorial)|ctl/long_running")
 
 # Scripts with cases that are marked @needs_go (lib/go_cases.py). Those run as NAME-go in the integration stage.
 WITH_GO_CASES = (r"e2e/(auth_callers|auth_streams|certificate_(users|waits)|impaired_members|in_place|local_services|mirror_auth|"
@@ -132,7 +135,8 @@ def joined(summary: str, parts: Sequence[Stage]) -> Stage:
     return Stage(summary, packages=tuple(dict.fromkeys(group for part in parts for group in part.packages)),
                  needs=tuple(dict.fromkeys(command for part in parts for command in part.needs)),
                  targets=tuple(target for part in parts for target in part.targets),
-                 jobs_per_core=max(part.jobs_per_core for part in parts))
+                 jobs_per_core=parts[0].jobs_per_core if len(parts) == 1
+                 else min(max(part.jobs_per_core for part in parts), MAX_SHARED_JOBS_PER_CORE))
 
 
 def with_extras(stage: Stage, tests: list[Test]) -> Stage:
