@@ -12,13 +12,15 @@ namespace {
 bool is_plain_ascii(char c, JsonEscaping style) {
   const auto byte = static_cast<uint8_t>(c);
   if (byte < 0x20 || byte > 0x7f || c == '"' || c == '\\') return false;
-  if (c == '<' || c == '>' || c == '&') return style != JsonEscaping::kGo;
-  return byte != 0x7f || style != JsonEscaping::kLog;
+  if (c == '&') return style != JsonEscaping::kGo;
+  if (c == '<' || c == '>') return style != JsonEscaping::kGo && style != JsonEscaping::kProto;
+  return byte != 0x7f || (style != JsonEscaping::kLog && style != JsonEscaping::kProto);
 }
 
 void append_ascii_escape(std::string& out, char c, JsonEscaping style) {
   constexpr std::string_view kLetters = "\"\\nrtbf";
-  const std::string_view lettered = style == JsonEscaping::kGo ? "\"\\\n\r\t\b\f" : "\"\\\n\r\t";
+  const bool all_letters = style == JsonEscaping::kGo || style == JsonEscaping::kProto;
+  const std::string_view lettered = all_letters ? "\"\\\n\r\t\b\f" : "\"\\\n\r\t";
   out += '\\';
   if (const size_t index = lettered.find(c); index != std::string_view::npos) {
     out += kLetters[index];

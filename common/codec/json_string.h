@@ -12,6 +12,7 @@ namespace gatehouse::codec {
 enum class JsonEscaping {
   kGo,       // Go's encoding/json: also escapes <, >, &, U+2028 and U+2029, and uses \b and \f
   kMinimal,  // the REST gateway: escapes nothing else
+  kProto,    // Go's protobuf mapping: also escapes <, > and DEL, and uses \b and \f
   kLog,      // log lines: also escapes DEL
 };
 

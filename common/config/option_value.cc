@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/duration.h"
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "common/config/values.h"
 
 namespace gatehouse::config {
@@ -92,7 +93,7 @@ std::string value_text(Type type, const Value& value) {
     case Type::kBytes:
       return format_bytes(std::get<uint64_t>(value));
     case Type::kList:
-      return join_list(std::get<std::vector<std::string>>(value));
+      return join_with(std::get<std::vector<std::string>>(value), ",");
   }
   return "";
 }

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/base/trim.h"
 
 namespace gatehouse::config {
@@ -154,21 +155,8 @@ std::string format_bytes(uint64_t bytes) {
 std::vector<std::string> split_list(std::string_view text) {
   std::vector<std::string> items;
   if (trim(text).empty()) return items;
-  while (true) {
-    const size_t comma = text.find(',');
-    items.emplace_back(trim(text.substr(0, comma)));
-    if (comma == std::string_view::npos) return items;
-    text.remove_prefix(comma + 1);
-  }
-}
-
-std::string join_list(const std::vector<std::string>& items) {
-  std::string text;
-  for (const std::string& item : items) {
-    if (&item != &items.front()) text += ',';
-    text += item;
-  }
-  return text;
+  for (const std::string_view item : split_at(text, ',')) items.emplace_back(trim(item));
+  return items;
 }
 
 }  // namespace gatehouse::config

@@ -30,6 +30,5 @@ std::string format_bytes(uint64_t bytes);
 // Splits at commas; white space around items goes away, "" gives no items, empty items are kept as
 // "" so that a caller can refuse them.
 std::vector<std::string> split_list(std::string_view text);
-std::string join_list(const std::vector<std::string>& items);
 
 }  // namespace gatehouse::config

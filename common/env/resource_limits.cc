@@ -12,17 +12,10 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/text_list.h"
+
 namespace gatehouse::env {
 namespace {
-
-std::vector<std::string_view> split_at(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  while (!text.empty()) {
-    parts.push_back(text.substr(0, text.find(separator)));
-    text.remove_prefix(std::min(text.size(), parts.back().size() + 1));
-  }
-  return parts;
-}
 
 bool lists_controller(std::string_view list, std::string_view controller) {
   const std::vector<std::string_view> names = split_at(list, ',');

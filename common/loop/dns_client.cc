@@ -6,7 +6,6 @@
 #include <ares.h>
 #include <arpa/nameser.h>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -108,15 +107,6 @@ Result<Records> look_up_blocking(const std::string& nameservers, const Begin& be
     ready == sockets.end() ? lookup.process() : lookup.process(ready->fd, ready->revents);
   }
   return *lookup.result();
-}
-
-std::string_view ip_bytes(const sockaddr* address) {
-  const auto bytes = [](const auto& ip) {
-    return std::string_view(reinterpret_cast<const char*>(&ip), sizeof ip);
-  };
-  return address->sa_family == AF_INET6
-             ? bytes(reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr)
-             : bytes(reinterpret_cast<const sockaddr_in*>(address)->sin_addr);
 }
 
 void on_srv_reply(void* data, int status, int /*timeouts*/, unsigned char* reply, int bytes) {

@@ -109,4 +109,14 @@ std::string SocketAddress::to_string() const {
   }
 }
 
+std::string_view ip_bytes(const sockaddr* address) {
+  const auto bytes = [](const auto& ip) {
+    return std::string_view(reinterpret_cast<const char*>(&ip), sizeof ip);
+  };
+  const int family = address == nullptr ? AF_UNSPEC : address->sa_family;
+  if (family == AF_INET) return bytes(reinterpret_cast<const sockaddr_in*>(address)->sin_addr);
+  if (family == AF_INET6) return bytes(reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr);
+  return {};
+}
+
 }  // namespace gatehouse::loop

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/base/result.h"
 
@@ -36,5 +37,8 @@ class SocketAddress {
   sockaddr_storage storage_{};
   socklen_t size_ = 0;
 };
+
+// The 4 or 16 bytes of an IP address, within `address`. Empty for null and for other families.
+std::string_view ip_bytes(const sockaddr* address);
 
 }  // namespace gatehouse::loop

@@ -17,21 +17,12 @@ constexpr size_t kSize = 55;
 
 constexpr uint8_t kSampled = 0x01;
 
-// Lower case only, as the specification has it.
-std::optional<uint8_t> digit(char c) {
-  if (c >= '0' && c <= '9') return static_cast<uint8_t>(c - '0');
-  if (c >= 'a' && c <= 'f') return static_cast<uint8_t>(c - 'a' + 10);
-  return std::nullopt;
-}
-
+// Lower case only, as the specification requires.
 bool read_hex(std::string_view text, std::span<uint8_t> into) {
   for (size_t i = 0; i < into.size(); ++i) {
-    const auto high = digit(text[2 * i]);
-    const auto low = digit(text[2 * i + 1]);
-    if (!high || !low) return false;
-    into[i] = static_cast<uint8_t>(*high << 4 | *low);
+    into[i] = static_cast<uint8_t>(parse_hex(text.substr(2 * i, 2)).value_or(0));
   }
-  return true;
+  return text.starts_with(bytes_to_hex(into));
 }
 
 bool is_zero(std::span<const uint8_t> id) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/clean_path.h"
 #include "common/codec/percent.h"
 
 namespace gatehouse::web {
@@ -38,23 +39,6 @@ struct Ready {
   http::Headers headers;
   std::string body;
 };
-
-// Without empty parts, "." and "..", as Go's path.Clean; a slash at the end stays.
-std::string clean_path(std::string_view path) {
-  std::string clean;
-  for (size_t at = 0; at < path.size();) {
-    const size_t end = std::min(path.find('/', at + 1), path.size());  // path[at] is a slash
-    const std::string_view part = path.substr(at + 1, end - at - 1);
-    if (part == "..") {
-      clean.resize(clean.empty() ? 0 : clean.rfind('/'));
-    } else if (!part.empty() && part != ".") {
-      clean.append("/").append(part);
-    }
-    at = end;
-  }
-  if (clean.empty() || path.ends_with('/')) clean += '/';
-  return clean;
-}
 
 // What cannot stand in a URL, as %XX. What is escaped already stays as it is.
 std::string escaped(std::string_view path) {
@@ -226,7 +210,8 @@ Answer redirect(const http::RequestHead& head, std::string_view path) {
 std::optional<Answer> redirect_to_clean_path(const http::RequestHead& head) {
   const std::string_view path = path_of(head);
   if (head.method == "CONNECT" || !path.starts_with('/')) return std::nullopt;
-  const std::string clean = clean_path(path);
+  std::string clean = clean_path(path);
+  if (path.ends_with('/') && clean != "/") clean += '/';
   if (clean == path) return std::nullopt;
   return redirect(head, clean);
 }

@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/duration.h"
 #include "common/base/redact.h"
+#include "common/base/text_list.h"
 #include "ctl/cli/go_text.h"
 
 namespace gatehouse::ctl {
@@ -54,17 +55,6 @@ Digits parse_digits(std::string_view digits, int base, uint64_t& value) {
 Status number_error(std::string_view function, std::string_view text, Digits digits) {
   return invalid_argument("strconv." + std::string(function) + ": parsing " + go_quote(text) +
                           (digits == Digits::kRange ? ": value out of range" : ": invalid syntax"));
-}
-
-std::vector<std::string> split_commas(std::string_view text) {
-  std::vector<std::string> items;
-  if (text.empty()) return items;
-  while (true) {
-    const size_t comma = text.find(',');
-    items.emplace_back(text.substr(0, comma));
-    if (comma == std::string_view::npos) return items;
-    text.remove_prefix(comma + 1);
-  }
 }
 
 }  // namespace
@@ -128,7 +118,7 @@ Status FlagValues::set(const Flag& flag, std::string_view text) {
       value.texts = {std::string(text)};
       break;
     case FlagKind::kStrings: {
-      std::vector<std::string> items = split_commas(text);
+      const auto items = text.empty() ? std::vector<std::string_view>() : split_at(text, ',');
       if (!value.given) value.texts.clear();
       value.texts.insert(value.texts.end(), items.begin(), items.end());
       break;
@@ -184,9 +174,7 @@ std::string FlagValues::printed(std::string_view name) const {
     case FlagKind::kString:
       return value.texts.front();
     case FlagKind::kStrings: {
-      std::string list;
-      for (const std::string& text : value.texts) list += (list.empty() ? "" : ",") + text;
-      return "[" + list + "]";
+      return "[" + join_with(value.texts, ",") + "]";
     }
   }
   return {};

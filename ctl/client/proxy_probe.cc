@@ -3,16 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/text_list.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/network.h"
 
 namespace gatehouse::ctl {
 
-std::string ProxyProblems::member_list() const {
-  std::string list;
-  for (const std::string& each : members) list.append(list.empty() ? "" : "; ").append(each);
-  return list;
-}
+std::string ProxyProblems::member_list() const { return join_with(members, "; "); }
 
 ProxyProblems parse_proxy_problems(std::string_view body) {
   constexpr std::string_view kMark = "[!]";

@@ -6,6 +6,7 @@
 
 #include "common/base/duration.h"
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/client/member_list.h"
@@ -19,12 +20,6 @@ namespace {
 
 namespace pb = etcdserverpb;
 using Rows = std::vector<std::vector<std::string>>;
-
-std::string commas(const std::vector<std::string>& cells) {
-  std::string line;
-  for (const std::string& cell : cells) line += (&cell == &cells.front() ? "" : ", ") + cell;
-  return line;
-}
 
 const char* yes_no(bool value) { return value ? "true" : "false"; }
 
@@ -52,7 +47,7 @@ std::vector<std::string> status_row(const EndpointStatus& item) {
           std::to_string(status.raftterm()),
           std::to_string(status.raftindex()),
           std::to_string(status.raftappliedindex()),
-          commas(errors),
+          join_with(errors, ", "),
           status.downgradeinfo().targetversion(),
           yes_no(status.downgradeinfo().enabled())};
 }
@@ -69,9 +64,7 @@ void status_fields(Output& out, const EndpointStatus& item) {
   out.flag_field("IsLearner", status.islearner());
   out.field("RaftIndex", status.raftindex());
   out.field("RaftAppliedIndex", status.raftappliedindex());
-  std::string errors;
-  for (const std::string& error : status.errors()) errors += (errors.empty() ? "" : " ") + error;
-  out.field("Errors", "[" + errors + "]");
+  out.field("Errors", "[" + join_with(status.errors(), " ") + "]");
   out.text_field("Endpoint", item.endpoint);
   out.text_field("DowngradeTargetVersion", status.downgradeinfo().targetversion());
   out.flag_field("DowngradeEnabled", status.downgradeinfo().enabled());
@@ -93,7 +86,7 @@ Exit emit_list(Output& output, const std::vector<std::string>& header, const Row
   return emit(output, pb::ResponseHeader(),
               {.simple = simple ? simple
                                 : [&](Output& out) {
-                                    for (const auto& row : rows) out.line(commas(row));
+                                    for (const auto& row : rows) out.line(join_with(row, ", "));
                                   },
                .fields = fields,
                .table = [&](Output& out) { out.write(draw_table(header, rows)); },

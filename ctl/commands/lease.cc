@@ -1,4 +1,5 @@
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "common/codec/base64.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
@@ -50,9 +51,7 @@ Exit print_keep_alive(Output& out, const pb::LeaseKeepAliveResponse& response) {
 }
 
 std::string key_list_text(const pb::LeaseTimeToLiveResponse& response) {
-  std::string list;
-  for (const std::string& key : response.keys()) list += (list.empty() ? "" : " ") + key;
-  return "[" + list + "]";
+  return "[" + join_with(response.keys(), " ") + "]";
 }
 
 std::string time_to_live_json(const pb::LeaseTimeToLiveResponse& response) {

@@ -3,6 +3,7 @@
 
 #include "common/base/duration.h"
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/progress.h"
@@ -53,9 +54,7 @@ Exit change_release(Invocation& in, pb::DowngradeRequest::DowngradeAction action
 }
 
 std::string brackets(const std::vector<std::string>& list) {
-  std::string text;
-  for (const std::string& item : list) text += (text.empty() ? "" : " ") + item;
-  return "[" + text + "]";
+  return "[" + join_with(list, " ") + "]";
 }
 
 }  // namespace

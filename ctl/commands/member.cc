@@ -1,4 +1,5 @@
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/client/member_list.h"
 #include "ctl/client/rpc.h"
@@ -38,18 +39,12 @@ Exit peer_urls(const Invocation& in, google::protobuf::RepeatedPtrField<std::str
   return {};
 }
 
-std::string joined(const google::protobuf::RepeatedPtrField<std::string>& texts) {
-  std::string list;
-  for (const std::string& text : texts) list += (list.empty() ? "" : ",") + text;
-  return list;
-}
-
 std::vector<std::string> member_row(const pb::Member& member) {
   return {to_hex(member.id()),
           member.name().empty() ? "unstarted" : "started",
           member.name(),
-          joined(member.peerurls()),
-          joined(member.clienturls()),
+          join_with(member.peerurls(), ","),
+          join_with(member.clienturls(), ","),
           member.islearner() ? "true" : "false"};
 }
 
@@ -71,7 +66,8 @@ void print_start_environment(Output& out, const pb::MemberAddResponse& response,
   out.line();
   out.line("ETCD_NAME=" + go_quote(name));
   out.line("ETCD_INITIAL_CLUSTER=" + go_quote(cluster));
-  out.line("ETCD_INITIAL_ADVERTISE_PEER_URLS=" + go_quote(joined(response.member().peerurls())));
+  out.line("ETCD_INITIAL_ADVERTISE_PEER_URLS=" +
+           go_quote(join_with(response.member().peerurls(), ",")));
   out.line("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
 }
 

@@ -11,6 +11,7 @@
 #include <filesystem>
 
 #include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/env/whole_file.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
@@ -162,10 +163,8 @@ Exit run_snapshot_save(Invocation& in) {
   CTL_RETURN_IF_FAILED(in.connect());
   const std::vector<std::string>& endpoints = in.client().options().endpoints;
   if (endpoints.size() != 1) {
-    std::string list;
-    for (const std::string& endpoint : endpoints) list += (list.empty() ? "" : " ") + endpoint;
-    return interrupted("snapshot must be requested to one selected node, not multiple [" + list +
-                       "]");
+    return interrupted("snapshot must be requested to one selected node, not multiple [" +
+                       join_with(endpoints, " ") + "]");
   }
   SnapshotOutput file(in.words[0]);
   CTL_RETURN_IF_FAILED(file.open());

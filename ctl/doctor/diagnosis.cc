@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "ctl/doctor/exposure.h"
 #include "ctl/doctor/sides.h"
 #include "ctl/doctor/thresholds.h"
@@ -59,11 +60,7 @@ double low_mark_of(const SurveyedMember& member, const MetricsPage::Sample& free
   return kDiskLowMaxBytes;
 }
 
-std::string peer_url_list(const SurveyedMember& member) {
-  std::string list;
-  for (const std::string& url : member.peer_urls) list += (list.empty() ? "" : ",") + url;
-  return list;
-}
+std::string peer_url_list(const SurveyedMember& member) { return join_with(member.peer_urls, ","); }
 
 // Its host is up, and unlike a firewall it answers that the port is closed.
 bool refuses_peers(const SurveyedMember& member) {

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "common/base/hex.h"
+#include "common/config/values.h"
 #include "common/env/disk_file_system.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/json.h"
@@ -106,16 +107,6 @@ class Undo {
   bool kept_ = false;
 };
 
-std::vector<std::string> split(const std::string& text) {
-  std::vector<std::string> parts;
-  for (size_t from = 0; from <= text.size();) {
-    const size_t comma = std::min(text.find(',', from), text.size());
-    parts.push_back(text.substr(from, comma - from));
-    from = comma + 1;
-  }
-  return parts;
-}
-
 // But for what a killed restore left, which the next one removes.
 bool is_empty_or_absent(const std::string& directory) {
   std::error_code error;
@@ -132,7 +123,7 @@ Exit plan_members(const Invocation& in, Plan& plan) {
   const auto cluster = membership::parse_initial_cluster(in.flags.text("initial-cluster"));
   CTL_RETURN_IF_ERROR(cluster.status());
   const auto advertised =
-      membership::parse_urls(split(in.flags.text("initial-advertise-peer-urls")));
+      membership::parse_urls(config::split_list(in.flags.text("initial-advertise-peer-urls")));
   CTL_RETURN_IF_ERROR(advertised.status());
   const auto check = [&](const membership::Resolve& resolve) {
     return membership::check_new_cluster(*cluster, name, *advertised, resolve);

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "common/base/utf8.h"
 #include "common/codec/base64.h"
 #include "ctl/cli/go_text.h"
@@ -17,16 +18,6 @@ constexpr size_t kShownDiffLines = 20;
 constexpr size_t kDiffLookahead = 64;  // lines; bounds the time that a diff takes
 
 using TextLines = std::span<const std::string_view>;
-
-std::vector<std::string_view> split_value_lines(std::string_view text) {
-  std::vector<std::string_view> lines;
-  while (true) {
-    const size_t end = text.find('\n');
-    lines.push_back(text.substr(0, end));
-    if (end == std::string_view::npos) return lines;
-    text.remove_prefix(end + 1);
-  }
-}
 
 size_t character_start(std::string_view value, size_t at) {
   for (int i = 0; i < 3 && at > 0 && at < value.size() && (value[at] & 0xc0) == 0x80; ++i) --at;
@@ -188,7 +179,7 @@ std::vector<std::string> diff_values(std::string_view before, std::string_view a
     return {value_excerpt(before, hex, from) + " -> " + value_excerpt(after, hex, from) +
             note_of_hidden_differences(before, after, from)};
   }
-  std::vector<std::string> lines = diff_lines(split_value_lines(before), split_value_lines(after));
+  std::vector<std::string> lines = diff_lines(split_at(before, '\n'), split_at(after, '\n'));
   lines.insert(lines.begin(),
                humanize_bytes(before.size()) + " -> " + humanize_bytes(after.size()));
   return lines;

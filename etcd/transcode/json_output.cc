@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/base/hex.h"
 #include "common/base/utf8.h"
 #include "common/codec/base64.h"
+#include "common/codec/json_string.h"
 
 namespace gatehouse::transcode {
 namespace {
@@ -16,32 +16,6 @@ using google::protobuf::EnumValueDescriptor;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::Reflection;
-
-// What follows the backslash for a byte that may not stand as it is; 0 where it may. 'u': four hex
-// digits. '<' and '>' are among them so that no answer reads as HTML.
-char escape_of(char c) {
-  switch (c) {
-    case '"':
-    case '\\':
-      return c;
-    case '\b':
-      return 'b';
-    case '\f':
-      return 'f';
-    case '\n':
-      return 'n';
-    case '\r':
-      return 'r';
-    case '\t':
-      return 't';
-    case '<':
-    case '>':
-    case 0x7F:
-      return 'u';
-    default:
-      return static_cast<unsigned char>(c) < 0x20 ? 'u' : '\0';
-  }
-}
 
 class Writer {
  public:
@@ -65,7 +39,7 @@ class Writer {
 
   void bytes(std::string_view value) {
     if (bytes_ == BytesAs::kBase64) return quote_base64(value);
-    if (is_utf8(value)) return quote(escaped(value));
+    if (is_utf8(value)) return codec::append_json_string(out_, value, codec::JsonEscaping::kProto);
     out_ += "{\"base64\":";
     quote_base64(value);
     out_ += '}';
@@ -96,7 +70,7 @@ class Writer {
             single ? of.GetStringReference(message, &field, &scratch)
                    : of.GetRepeatedStringReference(message, &field, i, &scratch);
         if (field.type() == FieldDescriptor::TYPE_BYTES) return bytes(text);
-        return quote(escaped(text));
+        return codec::append_json_string(out_, text, codec::JsonEscaping::kProto);
       }
       case FieldDescriptor::CPPTYPE_BOOL:
         out_ += (single ? of.GetBool(message, &field) : of.GetRepeatedBool(message, &field, i))
@@ -151,21 +125,6 @@ class Writer {
     out_ += '"';
     append_number(number);
     out_ += '"';
-  }
-
-  static std::string escaped(std::string_view text) {
-    std::string out;
-    out.reserve(text.size());
-    for (const char c : text) {
-      const char escape = escape_of(c);
-      if (escape == '\0') {
-        out += c;
-        continue;
-      }
-      out.append(1, '\\').append(1, escape);
-      if (escape == 'u') out += to_hex(static_cast<uint8_t>(c), 4);
-    }
-    return out;
   }
 
   std::string& out_;

@@ -59,19 +59,4 @@ std::string child_of(std::string_view directory, std::string_view name) {
 
 bool is_name(std::string_view name) { return !name.empty() && name != "." && name != ".."; }
 
-std::string clean_path(std::string_view path) {
-  std::string clean;
-  while (!path.empty()) {
-    const size_t length = std::min(path.find('/'), path.size());
-    const std::string_view name = path.substr(0, length);
-    path.remove_prefix(std::min(length + 1, path.size()));
-    if (name == "..") {
-      clean.resize(clean.empty() ? 0 : clean.rfind('/'));
-    } else if (is_name(name)) {
-      clean.append("/").append(name);
-    }
-  }
-  return clean.empty() ? "/" : clean;
-}
-
 }  // namespace gatehouse::v2keys

@@ -58,7 +58,4 @@ std::string child_of(std::string_view directory, std::string_view name);
 // Whether a name may stand between two slashes.
 bool is_name(std::string_view name);
 
-// As Go's path.Clean of a path with a slash before it: "/a/b" for "a//./b/c/..".
-std::string clean_path(std::string_view path);
-
 }  // namespace gatehouse::v2keys

@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "common/base/clean_path.h"
 #include "common/base/hex.h"
 #include "common/codec/percent.h"
 #include "common/rpc/typed.h"

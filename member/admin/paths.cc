@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/text_list.h"
 #include "common/codec/json_writer.h"
 
 namespace gatehouse::admin {
@@ -21,11 +22,9 @@ std::string command_line() {
   const std::string all((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
   codec::JsonWriter json(codec::JsonEscaping::kMinimal);
   json.begin_array();
-  for (size_t at = 0; at < all.size();) {
-    const size_t end = std::min(all.find('\0', at), all.size());
-    json.value(std::string_view(all).substr(at, end - at));
-    at = end + 1;
-  }
+  std::vector<std::string_view> words = split_at(all, '\0');
+  if (words.back().empty()) words.pop_back();
+  for (const std::string_view word : words) json.value(word);
   return json.end_array().take();
 }
 

@@ -1,18 +1,15 @@
 #include "member/auth/simple_tokens.h"
 
-#include <charconv>
 #include <utility>
+
+#include "common/base/ascii.h"
 
 namespace gatehouse::auth {
 
 std::optional<uint64_t> token_index(std::string_view token) {
   const size_t dot = token.find('.');
   if (dot == std::string_view::npos) return std::nullopt;
-  const std::string_view digits = token.substr(dot + 1);
-  uint64_t index = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), index);
-  if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return index;
+  return ascii::parse_integer<uint64_t>(token.substr(dot + 1));
 }
 
 void SimpleTokens::add(std::string token, std::string_view user) {

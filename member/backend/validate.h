@@ -53,9 +53,4 @@ enum class Rules : uint8_t {
 Checksums validate(const Image& image, const Meta& meta, Rules rules, std::vector<bool>& reached,
                    Problems& problems);
 
-// Everything that is wrong with the file at `path`, at most `limit` lines; empty: nothing. A Status
-// when it cannot be read at all. Takes no lock: nobody may be writing.
-Result<std::vector<std::string>> check_file(env::FileSystem& files, const std::string& path,
-                                            size_t limit = 1000);
-
 }  // namespace gatehouse::backend

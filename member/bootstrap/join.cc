@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "member/bootstrap/ask_peers.h"
 #include "member/bootstrap/initial_members.h"
 #include "member/bootstrap/url_lookup.h"
@@ -120,10 +121,8 @@ Result<std::vector<membership::Member>> match_members(const membership::InitialC
   }
   for (membership::Member* member : unmatched) {
     if (claim(*member, resolve)) continue;
-    std::string urls;
-    for (const std::string& url : member->peer_urls) urls += (urls.empty() ? "" : " ") + url;
     return invalid_argument("PeerURLs: no match found for existing member (" + to_hex(member->id) +
-                            ", [" + urls + "])");
+                            ", [" + join_with(member->peer_urls, " ") + "])");
   }
   return running;
 }

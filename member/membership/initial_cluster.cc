@@ -3,26 +3,18 @@
 #include <algorithm>
 #include <set>
 
+#include "common/base/text_list.h"
 #include "member/membership/ids.h"
 #include "member/membership/peer_urls.h"
 
 namespace gatehouse::membership {
 namespace {
 
-std::string join(const std::vector<std::string>& items, std::string_view separator = ",") {
-  std::string text;
-  for (const std::string& item : items) {
-    if (!text.empty()) text += separator;
-    text += item;
-  }
-  return text;
-}
-
 // As Go prints a list with %q.
 std::string quoted(const std::vector<std::string>& items) {
   std::vector<std::string> in_quotes;
   for (const std::string& item : items) in_quotes.push_back("\"" + item + "\"");
-  return "[" + join(in_quotes, " ") + "]";
+  return "[" + join_with(in_quotes, " ") + "]";
 }
 
 // For a message: each URL with its preferred address, if it has one.
@@ -51,15 +43,15 @@ Status check_advertised(const std::string& name, const std::vector<std::string>&
   const std::string difference =
       extra.size() != missing.size()
           ? "len(" + quoted(advertised) + ") != len(" + quoted(initial) + ")"
-          : "resolved urls: \"" + join(resolved(extra, resolve)) + "\" != \"" +
-                join(resolved(missing, resolve)) + "\"";
+          : "resolved urls: \"" + join_with(resolved(extra, resolve), ",") + "\" != \"" +
+                join_with(resolved(missing, resolve), ",") + "\"";
   if (!missing.empty()) {
     for (std::string& url : missing) url = name + "=" + url;
-    return invalid_argument("--initial-cluster has " + join(missing) +
-                            " but missing from --initial-advertise-peer-urls=" + join(advertised) +
-                            " (" + difference + ")");
+    return invalid_argument("--initial-cluster has " + join_with(missing, ",") +
+                            " but missing from --initial-advertise-peer-urls=" +
+                            join_with(advertised, ",") + " (" + difference + ")");
   }
-  return invalid_argument("--initial-advertise-peer-urls has " + join(extra) +
+  return invalid_argument("--initial-advertise-peer-urls has " + join_with(extra, ",") +
                           " but missing from --initial-cluster=" + to_text({{name, advertised}}));
 }
 
@@ -91,7 +83,7 @@ std::string to_text(const InitialCluster& cluster) {
     for (const std::string& url : urls) pairs.push_back(name + "=" + url);
   }
   std::sort(pairs.begin(), pairs.end());
-  return join(pairs);
+  return join_with(pairs, ",");
 }
 
 Status check_existing_cluster(const InitialCluster& cluster, const std::string& name) {

@@ -6,6 +6,8 @@
 #include <cctype>
 #include <charconv>
 
+#include "common/base/ascii.h"
+#include "common/base/hex.h"
 #include "common/base/trim.h"
 #include "etcd/errors.h"
 
@@ -54,8 +56,7 @@ Status check_host_and_port(std::string_view text, std::string_view authority) {
 
 bool has_valid_escapes(std::string_view text) {
   for (size_t at = text.find('%'); at != std::string_view::npos; at = text.find('%', at + 1)) {
-    const size_t end = text.substr(0, at + 3).find_first_not_of("0123456789abcdefABCDEF", at + 1);
-    if (at + 3 > text.size() || end != std::string_view::npos) return false;
+    if (at + 3 > text.size() || !parse_hex(text.substr(at + 1, 2))) return false;
   }
   return true;
 }
@@ -110,8 +111,8 @@ Result<std::string> parse_url(std::string_view given) {
   }
   const size_t colon = text.find(':');
   if (colon == 0) return not_a_url(text, "missing protocol scheme");
-  std::string scheme(text.substr(0, colon == std::string_view::npos ? 0 : colon));
-  for (char& c : scheme) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
+  const std::string scheme =
+      ascii::lower(text.substr(0, colon == std::string_view::npos ? 0 : colon));
   if (scheme == "unix" || scheme == "unixs") return scheme + std::string(text.substr(colon));
   if (scheme != "http" && scheme != "https") {
     return invalid_argument("URL scheme must be http, https, unix, or unixs: " + std::string(text));

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/trim.h"
 #include "common/config/values.h"
 
 namespace gatehouse::member {
@@ -21,11 +22,7 @@ std::vector<Setting> split(std::string_view text) {
   for (const std::string& item : config::split_list(text)) {
     if (item.empty()) continue;
     const size_t equals = item.find('=');
-    // split_list also takes the white space off a single item.
-    const auto part = [](std::string_view piece) {
-      std::vector<std::string> items = config::split_list(piece);
-      return items.empty() ? std::string() : std::move(items.front());
-    };
+    const auto part = [](std::string_view piece) { return std::string(trim(piece)); };
     Setting setting{part(item.substr(0, equals)), std::nullopt};
     if (equals != std::string::npos) setting.value = part(item.substr(equals + 1));
     settings.push_back(std::move(setting));

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/duration.h"
+#include "common/base/text_list.h"
 #include "common/base/version.h"
 #include "common/config/values.h"
 #include "common/net/address.h"
@@ -46,10 +47,9 @@ Status check_advertised(const std::vector<Url>& urls, const std::string& option,
                         const std::string& form) {
   for (const Url& url : urls) {
     if (url.is_unix() || !url.host.empty()) continue;
-    std::string all;
-    for (const std::string& text : url_texts(urls)) all += (all.empty() ? "" : ",") + text;
-    return invalid_argument("--" + option + " \"" + all + "\" must be " + form +
-                            " (unexpected empty host (" + url.to_string() + "))");
+    return invalid_argument("--" + option + " \"" + join_with(url_texts(urls), ",") +
+                            "\" must be " + form + " (unexpected empty host (" + url.to_string() +
+                            "))");
   }
   return Status();
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/loop/resolver.h"
 
 namespace gatehouse::member {
@@ -27,10 +28,9 @@ bool matches_any(std::string_view host, const std::vector<std::string>& patterns
 }
 
 Status mismatch(const std::string& ip, const std::vector<std::string>& names) {
-  std::string all;
-  for (const std::string& name : names) all += (all.empty() ? "" : ", ") + name;
   return Status(StatusCode::kUnauthenticated,
-                "tls: \"" + ip + "\" does not match any name of the peer's certificate: " + all);
+                "tls: \"" + ip + "\" does not match any name of the peer's certificate: " +
+                    join_with(names, ", "));
 }
 
 }  // namespace

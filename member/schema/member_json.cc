@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "common/base/ascii.h"
 #include "common/base/utf8.h"
 #include "common/codec/json_cursor.h"
 #include "common/codec/json_writer.h"
@@ -15,14 +16,7 @@ using codec::JsonString;
 using codec::JsonWriter;
 
 // Go folds case when it looks for a field.
-bool names(std::string_view text, std::string_view field) {
-  if (text.size() != field.size()) return false;
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (lower(text[i]) != lower(field[i])) return false;
-  }
-  return true;
-}
+constexpr auto names = ascii::equals_ignoring_case;
 
 bool read_null(JsonCursor& cursor) { return cursor.peek() == 'n' && cursor.read_literal("null"); }
 

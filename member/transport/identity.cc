@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "common/base/hex.h"
+#include "common/base/text_list.h"
 #include "common/net/address.h"
 
 namespace gatehouse::transport {
@@ -46,14 +47,12 @@ std::optional<Version> parse_version(std::string_view text) {
 }
 
 http::Headers identify(const Identity& self) {
-  std::string urls;
-  for (const std::string& url : self.peer_urls) urls.append(urls.empty() ? "" : ",").append(url);
   http::Headers headers;
   headers.add("x-etcd-cluster-id", to_hex(self.cluster_id));
   headers.add("x-server-from", to_hex(self.id));
   headers.add("x-server-version", self.server_version);
   headers.add("x-min-cluster-version", self.min_cluster_version);
-  headers.add("x-peerurls", urls);
+  headers.add("x-peerurls", join_with(self.peer_urls, ","));
   return headers;
 }
 

@@ -3,19 +3,10 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 
+#include "common/loop/socket_address.h"
+
 namespace gatehouse::dns {
 namespace {
-
-// "" for what is no IP address.
-std::string ip_bytes(const sockaddr* address) {
-  const auto bytes = [](const auto& ip) {
-    return std::string(reinterpret_cast<const char*>(&ip), sizeof(ip));
-  };
-  const int family = address == nullptr ? AF_UNSPEC : address->sa_family;
-  if (family == AF_INET) return bytes(reinterpret_cast<const sockaddr_in*>(address)->sin_addr);
-  if (family == AF_INET6) return bytes(reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr);
-  return "";
-}
 
 bool is_in_network(std::string_view address, const Vicinity::Interface& interface) {
   if (address.size() != interface.address.size()) return false;
@@ -32,7 +23,8 @@ Vicinity Vicinity::of_this_host() {
   ifaddrs* all = nullptr;
   if (::getifaddrs(&all) != 0) return vicinity;
   for (const ifaddrs* each = all; each != nullptr; each = each->ifa_next) {
-    const Interface interface = {ip_bytes(each->ifa_addr), ip_bytes(each->ifa_netmask)};
+    const Interface interface = {std::string(loop::ip_bytes(each->ifa_addr)),
+                                 std::string(loop::ip_bytes(each->ifa_netmask))};
     if (!interface.address.empty() && interface.mask.size() == interface.address.size()) {
       vicinity.interfaces.push_back(interface);
     }

@@ -5,6 +5,7 @@
 
 #include <random>
 
+#include "common/base/text_list.h"
 #include "tests/common/seed.h"
 
 namespace gatehouse::config {
@@ -94,8 +95,8 @@ TEST(List, SplitsAtCommas) {
   EXPECT_EQ(split_list("a"), Items{"a"});
   EXPECT_EQ(split_list(" a , b "), (Items{"a", "b"}));
   EXPECT_EQ(split_list("a,,b,"), (Items{"a", "", "b", ""}));
-  EXPECT_EQ(join_list({"a", "b"}), "a,b");
-  EXPECT_EQ(join_list({}), "");
+  EXPECT_EQ(join_with(Items{"", "a", "b"}, ", "), ", a, b");
+  EXPECT_EQ(join_with(Items{}, ","), "");
 }
 
 }  // namespace

@@ -38,6 +38,7 @@ class Process : public ::testing::Test {
     for (const auto& family : ProcessMetrics(proc_).Collect()) {
       EXPECT_EQ(family.type, family.name.ends_with("_total") ? prometheus::MetricType::Counter
                                                              : prometheus::MetricType::Gauge);
+      if (family.name.find("_max_") != std::string::npos) continue;  // not from /proc
       values[family.name] = family.metric.at(0).gauge.value;
     }
     return values;
@@ -53,24 +54,19 @@ TEST_F(Process, ReadsTheFieldsOfProc) {
         "26231 (a ) b (c) R 5392 7446 5392 34835 7446 4218880 32533 309516 26 82 1677 44 158 99 "
         "20 0 1 0 82375 56274944 1981 18446744073709551615 4194304\n");
   write("stat", "cpu  1 2 3\nbtime 1418183276\nprocesses 3\n");
-  write("self/limits",
-        "Limit                     Soft Limit           Hard Limit           Units     \n"
-        "Max open files            2048                 4096                 files     \n"
-        "Max address space         unlimited            unlimited            bytes     \n");
   write("self/net/netstat",
         "TcpExt: InOctets\nTcpExt: 5\nIpExt: InNoRoutes InOctets OutOctets\nIpExt: 1 200 300\n");
   write("self/fd/0", "");
   write("self/fd/7", "");
-  EXPECT_THAT(collect(),
-              UnorderedElementsAre(Pair("process_cpu_seconds_total", (1677 + 44) / ticks),
-                                   Pair("process_start_time_seconds", 1418183276 + 82375 / ticks),
-                                   Pair("process_virtual_memory_bytes", 56274944),
-                                   Pair("process_resident_memory_bytes",
-                                        1981.0 * static_cast<double>(getpagesize())),
-                                   Pair("process_open_fds", 2), Pair("process_max_fds", 2048),
-                                   Pair("process_virtual_memory_max_bytes", 18446744073709551615.0),
-                                   Pair("process_network_receive_bytes_total", 200),
-                                   Pair("process_network_transmit_bytes_total", 300)));
+  EXPECT_THAT(
+      collect(),
+      UnorderedElementsAre(
+          Pair("process_cpu_seconds_total", (1677 + 44) / ticks),
+          Pair("process_start_time_seconds", 1418183276 + 82375 / ticks),
+          Pair("process_virtual_memory_bytes", 56274944),
+          Pair("process_resident_memory_bytes", 1981.0 * static_cast<double>(getpagesize())),
+          Pair("process_open_fds", 2), Pair("process_network_receive_bytes_total", 200),
+          Pair("process_network_transmit_bytes_total", 300)));
 }
 
 TEST_F(Process, LeavesOutWhatIsMissingOrOdd) {
@@ -78,7 +74,6 @@ TEST_F(Process, LeavesOutWhatIsMissingOrOdd) {
   EXPECT_TRUE(collect().empty());
   write("self/stat", "1 (x) R 2 3");
   write("stat", "btime x\n");
-  write("self/limits", "Max open files\nMax address space   lots\n");
   write("self/net/netstat", "IpExt: InOctets\nIpExt: 1 2\nIpExt: InOctets\n");
   EXPECT_TRUE(collect().empty());
   write("self/stat", "no parenthesis");

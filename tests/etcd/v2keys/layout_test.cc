@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/base/clean_path.h"
+
 namespace gatehouse::v2keys {
 namespace {
 

@@ -13,6 +13,7 @@
 #include "member/backend/salvage.h"
 #include "member/backend/validate.h"
 #include "tests/common/sim/file_system.h"
+#include "tests/member/backend/check_file.h"
 
 namespace gatehouse::backend {
 namespace {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "common/base/check.h"
+#include "common/base/clean_path.h"
 #include "etcd/v2keys/layout.h"
 #include "etcd/v2keys/operation.h"
 #include "etcd/v2keys/request.h"

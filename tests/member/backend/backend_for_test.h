@@ -12,6 +12,7 @@
 #include "member/backend/backend.h"
 #include "member/backend/validate.h"
 #include "tests/common/sim/file_system.h"
+#include "tests/member/backend/check_file.h"
 
 namespace gatehouse::backend {
 

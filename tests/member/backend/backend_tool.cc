@@ -16,6 +16,7 @@
 #include "common/env/disk_file_system.h"
 #include "member/backend/backend.h"
 #include "member/backend/validate.h"
+#include "tests/member/backend/check_file.h"
 
 namespace gatehouse::backend {
 namespace {

@@ -8,6 +8,7 @@
 #include "member/backend/page.h"
 #include "tests/common/seed.h"
 #include "tests/member/backend/backend_for_test.h"
+#include "tests/member/backend/check_file.h"
 
 namespace gatehouse::backend {
 namespace {
