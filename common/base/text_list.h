@@ -1,6 +1,7 @@
-// Lists whose items are separated in one text. Pure; any thread.
+// Lists of texts. Pure; any thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -8,6 +9,11 @@
 #include <vector>
 
 namespace gatehouse {
+
+template <typename Texts>
+bool contains(const Texts& items, std::string_view text) {
+  return std::find(std::begin(items), std::end(items), text) != std::end(items);
+}
 
 // Empty items count, so there is at least one. They point into `text`.
 inline std::vector<std::string_view> split_at(std::string_view text, char separator) {

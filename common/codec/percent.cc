@@ -25,6 +25,15 @@ std::string percent_encode_message(std::string_view message) {
   return percent_encode(message, R"( !"#$&'()*+,-./:;<=>?@[\]^_`{|}~)");
 }
 
+size_t find_invalid_escape(std::string_view encoded) {
+  size_t at = encoded.find('%');
+  while (at != std::string_view::npos && at + 3 <= encoded.size() &&
+         parse_hex(encoded.substr(at + 1, 2))) {
+    at = encoded.find('%', at + 1);
+  }
+  return at;
+}
+
 std::string percent_decode_message(std::string_view encoded) {
   std::string message;
   message.reserve(encoded.size());

@@ -21,6 +21,11 @@ std::string format_rfc3339(std::chrono::duration<Rep, Period> time) {
                         std::chrono::hh_mm_ss<decltype(time)>::fractional_width);
 }
 
+template <typename Unit>
+std::string format_rfc3339(std::chrono::system_clock::time_point time) {
+  return format_rfc3339(std::chrono::floor<Unit>(time.time_since_epoch()));
+}
+
 // In any zone. Nothing if it is malformed or precedes 1970. The latest result is in 2262.
 std::optional<std::chrono::nanoseconds> parse_rfc3339(std::string_view text);
 

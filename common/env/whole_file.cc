@@ -6,6 +6,7 @@
 
 #include <cerrno>
 
+#include "common/base/unique_fd.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/file_error.h"
 #include "common/env/replace_file.h"
@@ -48,11 +49,9 @@ Status fill_opened(int fd, const std::string& path, std::string_view bytes, uint
 
 Result<WholeFile> read_whole_file(const std::string& path, size_t max_bytes) {
   // O_NONBLOCK: opening a FIFO would wait for its writer.
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) return file_error("open", path, errno);
-  Result<WholeFile> file = read_opened(fd, path, max_bytes);
-  ::close(fd);
-  return file;
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!file.valid()) return file_error("open", path, errno);
+  return read_opened(file.get(), path, max_bytes);
 }
 
 Status write_new_file(const std::string& path, std::string_view bytes, uint32_t mode) {

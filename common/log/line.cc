@@ -22,8 +22,7 @@ std::string_view short_path(const char* file) {
 
 // etcd's form since 3.5, UTC: 2026-11-20T09:54:51.908000Z
 void append_time(Buffer& out, std::chrono::system_clock::time_point time) {
-  append(out, codec::format_rfc3339(
-                  std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch())));
+  append(out, codec::format_rfc3339<std::chrono::microseconds>(time));
 }
 
 void append_double(Buffer& out, double value) {

@@ -7,10 +7,10 @@
 #include <string>
 
 #include "common/base/result.h"
+#include "common/base/unique_fd.h"
 #include "common/base/unique_function.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

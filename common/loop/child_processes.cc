@@ -14,9 +14,9 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/unique_fd.h"
 #include "common/env/init_process.h"
 #include "common/loop/internals.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 namespace {

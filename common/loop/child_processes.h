@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
+#include "common/base/unique_fd.h"
 #include "common/env/command_runner.h"
 #include "common/loop/event_loop.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

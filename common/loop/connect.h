@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/base/unique_fd.h"
 #include "common/base/unique_function.h"
 #include "common/loop/attempt.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <utility>
 
+#include "common/base/unique_fd.h"
 #include "common/loop/internals.h"
 #include "common/loop/listening_sockets.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 namespace {

@@ -7,15 +7,9 @@
 #include <cerrno>
 
 #include "common/base/check.h"
-#include "common/loop/unique_fd.h"
+#include "common/base/unique_fd.h"
 
 namespace gatehouse::loop {
-
-void UniqueFd::reset(int fd) {
-  // Linux releases the descriptor even when close() reports an error.
-  if (fd_ >= 0) close(fd_);
-  fd_ = fd;
-}
 
 void check_uv(int result, const char* call) {
   CHECK_MSG(result >= 0, std::string(call) + ": " + uv_strerror(result));

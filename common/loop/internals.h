@@ -10,10 +10,10 @@
 
 #include "common/base/result.h"
 #include "common/base/status.h"
+#include "common/base/unique_fd.h"
 #include "common/base/unique_function.h"
 #include "common/loop/event_loop.h"
 #include "common/loop/socket_address.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

@@ -11,8 +11,8 @@
 
 #include "common/base/mutex.h"
 #include "common/base/result.h"
+#include "common/base/unique_fd.h"
 #include "common/loop/socket_address.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "common/base/result.h"
+#include "common/base/unique_fd.h"
 #include "common/env/byte_stream.h"
 #include "common/loop/event_loop.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

@@ -89,7 +89,7 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
   Status add_acceptor(const loop::SocketAddress& local, loop::AcceptorOptions options) {
     options.ceiling = [this] { return ceiling(); };
     auto acceptor = loop::Acceptor::listen(
-        loop, local, options, [this](loop::UniqueFd fd) { on_accept(std::move(fd)); },
+        loop, local, options, [this](UniqueFd fd) { on_accept(std::move(fd)); },
         [this](const Status& why) { on_exhausted(why); });
     if (!acceptor.ok()) return acceptor.status();
     acceptors.push_back(*std::move(acceptor));
@@ -143,7 +143,7 @@ struct Listener::State : std::enable_shared_from_this<Listener::State> {
     handler.on_accept_paused(why);
   }
 
-  void on_accept(loop::UniqueFd fd) {
+  void on_accept(UniqueFd fd) {
     accepted.fetch_add(1);
     const size_t worker = choose_worker();
     if (!essential && fd.get() >= loop::descriptor_ceilings().clients) {

@@ -6,8 +6,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include "common/base/unique_fd.h"
 #include "common/loop/resolver.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::net {
 
@@ -62,7 +62,7 @@ Result<std::string> address_towards(const loop::SocketAddress& peer) {
                        std::system_category().message(errno));
   };
   // Connecting a datagram socket chooses its route and sends nothing.
-  const loop::UniqueFd socket(::socket(peer.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const UniqueFd socket(::socket(peer.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
   if (!socket.valid()) return failure();
   if (connect(socket.get(), peer.get(), peer.size()) != 0) return failure();
   sockaddr_storage storage{};

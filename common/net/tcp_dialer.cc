@@ -180,14 +180,14 @@ class DialPath {
     if (!proxy_ && !remembered_) target_.ip = addresses.front().host();
     attempt_ = loop::connect(
         loop_, std::move(addresses), left_ms(),
-        [this](Result<loop::UniqueFd> fd) {
+        [this](Result<UniqueFd> fd) {
           if (!fd.ok()) return finish(fd.status());
           on_connected(*std::move(fd));
         },
         target_.source);
   }
 
-  void on_connected(loop::UniqueFd fd) {
+  void on_connected(UniqueFd fd) {
     if (const uint32_t limit_ms = target_.unacknowledged_ms; limit_ms != 0) {
       // A Unix socket has no such option, and needs none.
       ::setsockopt(fd.get(), IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);

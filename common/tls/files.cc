@@ -9,25 +9,12 @@
 #include <system_error>
 
 #include "common/base/saved_text.h"
+#include "common/base/unique_fd.h"
 #include "common/env/whole_file.h"
 #include "common/tls/mbedtls_compat.h"
 
 namespace gatehouse::tls {
 namespace {
-
-class Descriptor {
- public:
-  explicit Descriptor(int number) : number_(number) {}
-  ~Descriptor() {
-    if (number_ >= 0) ::close(number_);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int number() const { return number_; }
-
- private:
-  int number_;
-};
 
 Status file_error(const std::string& what, int error) {
   StatusCode code = StatusCode::kInternal;
@@ -54,10 +41,10 @@ std::string as_pem(std::string bytes) {
 Result<std::string> read_file(std::string_view option, const std::string& path) {
   const std::string what = "tls: " + std::string(option) + " " + path;
   // Not blocking: a named pipe in place of a file would otherwise hold the caller for ever.
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  if (file.number() < 0) return file_error(what, errno);
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!file.valid()) return file_error(what, errno);
   struct stat status {};
-  if (::fstat(file.number(), &status) != 0) return file_error(what, errno);
+  if (::fstat(file.get(), &status) != 0) return file_error(what, errno);
   if (!S_ISREG(status.st_mode)) return invalid_argument(what + ": not a regular file");
   if (static_cast<uint64_t>(status.st_size) > kMaxFileBytes) {
     return invalid_argument(what + ": larger than " + std::to_string(kMaxFileBytes) + " bytes");
@@ -65,7 +52,7 @@ Result<std::string> read_file(std::string_view option, const std::string& path) 
   std::string bytes(static_cast<size_t>(status.st_size), '\0');
   size_t filled = 0;
   while (filled < bytes.size()) {
-    const ssize_t got = ::read(file.number(), bytes.data() + filled, bytes.size() - filled);
+    const ssize_t got = ::read(file.get(), bytes.data() + filled, bytes.size() - filled);
     if (got < 0) {
       if (errno == EINTR) continue;
       const int error = errno;

@@ -1,19 +1,11 @@
 #include "common/tls/verifier.h"
 
 #include <algorithm>
-#include <ctime>
 
 #include "common/codec/rfc3339.h"
 #include "common/tls/names.h"
 
 namespace gatehouse::tls {
-namespace {
-
-std::string time_text(int64_t unix_s) {
-  return codec::format_rfc3339(std::chrono::seconds(unix_s));
-}
-
-}  // namespace
 
 void Verifier::check(const CertificateInfo& certificate, bool leaf) {
   const CertificateId id{certificate.issuer_id, certificate.names.serial_hex};
@@ -62,10 +54,12 @@ void Verifier::refuse(Refusal why, const CertificateInfo& certificate, const std
   const std::string dates = "tls: certificate has expired or is not yet valid: ";
   switch (why) {
     case Refusal::kExpired:
-      message_ = dates + "not after " + time_text(certificate.not_after_s) + subject;
+      message_ = dates + "not after " +
+                 codec::format_rfc3339(std::chrono::seconds(certificate.not_after_s)) + subject;
       break;
     case Refusal::kNotYetValid:
-      message_ = dates + "not before " + time_text(certificate.not_before_s) + subject;
+      message_ = dates + "not before " +
+                 codec::format_rfc3339(std::chrono::seconds(certificate.not_before_s)) + subject;
       break;
     case Refusal::kUnknownAuthority:
       message_ = "tls: certificate signed by unknown authority";

@@ -1,6 +1,5 @@
 #include "ctl/cert/x509.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -11,6 +10,7 @@
 
 #include "common/codec/rfc3339.h"
 #include "common/tls/credentials.h"
+#include "common/tls/names.h"
 
 namespace gatehouse::ctl::cert {
 namespace {
@@ -48,9 +48,7 @@ bool is_dns_name(std::string_view name) {
 Result<std::string> alternative_names(const std::vector<std::string>& hosts) {
   std::string names;
   for (const std::string& host : hosts) {
-    in6_addr address{};
-    const bool numeric = inet_pton(AF_INET, host.c_str(), &address) == 1 ||
-                         inet_pton(AF_INET6, host.c_str(), &address) == 1;
+    const bool numeric = !tls::canonical_ip(host).empty();
     if (!numeric && !is_dns_name(host)) {
       return invalid_argument("--hosts: \"" + host +
                               "\" is not an IP address or DNS name; omit any scheme and port");

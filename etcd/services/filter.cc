@@ -5,6 +5,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/prefix.h"
+#include "common/base/text_list.h"
 #include "common/base/trim.h"
 #include "etcd/client/requests.h"
 
@@ -15,10 +16,6 @@ namespace {
 constexpr size_t kMaxSeparateServices = 16;
 
 std::string canonical_name(std::string_view text) { return ascii::lower(trim(text, ".")); }
-
-bool contains(const auto& list, std::string_view element) {
-  return std::find(std::begin(list), std::end(list), element) != std::end(list);
-}
 
 // "local/cluster/" for "cluster.local".
 std::string directory_of(std::string_view name) {

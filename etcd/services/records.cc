@@ -164,8 +164,7 @@ std::optional<HostRecord> parse_host_record(std::string_view key, std::string_vi
 }
 
 std::string utc_now() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return codec::format_rfc3339(std::chrono::floor<std::chrono::seconds>(now));
+  return codec::format_rfc3339<std::chrono::seconds>(std::chrono::system_clock::now());
 }
 
 std::string service_status_value(const ServiceInstance& instance) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/codec/base64.h"
 
 namespace gatehouse::transcode {
@@ -49,10 +50,6 @@ constexpr std::string_view kReserved[] = {
     "keep-alive",        "proxy-connection", "te",           "trailer",
     "transfer-encoding", "upgrade",          "user-agent",
 };
-
-bool contains(const auto& names, std::string_view name) {
-  return std::find(std::begin(names), std::end(names), name) != std::end(names);
-}
 
 // gRPC's PROTOCOL-HTTP2: Custom-Metadata names and ASCII-Value.
 bool is_metadata_name(std::string_view name) {

@@ -1,29 +1,22 @@
 #include "etcd/usage/audit_entry.h"
 
 #include <chrono>
-#include <ctime>
 
 #include "common/codec/json_writer.h"
 #include "common/codec/rfc3339.h"
 #include "etcd/usage/names.h"
 
 namespace gatehouse::usage {
-namespace {
-
-// RFC 3339 in UTC, with microseconds.
-std::string current_time() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return codec::format_rfc3339(std::chrono::floor<std::chrono::microseconds>(now));
-}
-
-}  // namespace
 
 std::string audit_line(const AuditEntry& entry) {
   codec::JsonWriter json(codec::JsonEscaping::kLog);
   const auto optional = [&](std::string_view name, std::string_view text) {
     if (!text.empty()) json.field(name, printable(text.substr(0, RequestDetails::kMaxKeyBytes)));
   };
-  json.begin_object().field("time", current_time()).field("address", printable(entry.address));
+  json.begin_object()
+      .field("time",
+             codec::format_rfc3339<std::chrono::microseconds>(std::chrono::system_clock::now()))
+      .field("address", printable(entry.address));
   optional("forwarded_for", entry.forwarded_for);
   optional("purpose", entry.purpose);
   optional("certificate", entry.certificate);
@@ -55,7 +48,10 @@ std::string audit_line(const AuditEntry& entry) {
 
 std::string dropped_line(uint64_t count) {
   codec::JsonWriter json;
-  json.begin_object().field("time", current_time()).field("dropped", count);
+  json.begin_object()
+      .field("time",
+             codec::format_rfc3339<std::chrono::microseconds>(std::chrono::system_clock::now()))
+      .field("dropped", count);
   return json.end_object().take() + '\n';
 }
 

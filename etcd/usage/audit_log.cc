@@ -15,6 +15,7 @@
 #include "common/base/file_state.h"
 #include "common/base/mutex.h"
 #include "common/base/thread_name.h"
+#include "common/base/unique_fd.h"
 #include "etcd/usage/audit_entry.h"
 
 namespace gatehouse::usage {
@@ -23,9 +24,6 @@ class AuditLog::Writer {
  public:
   Writer(std::string path, log::Logger logger)
       : path_(std::move(path)), logger_(std::move(logger)) {}
-  ~Writer() {
-    if (fd_ >= 0) ::close(fd_);
-  }
 
   uint64_t dropped() const { return dropped_; }
 
@@ -38,8 +36,7 @@ class AuditLog::Writer {
             : ::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0600);
     if (fd < 0) return last_error("cannot open ");
     if (!is_standard_stream()) ::fcntl(fd, F_SETFL, O_APPEND);
-    if (fd_ >= 0) ::close(fd_);
-    fd_ = fd;
+    file_.reset(fd);
     torn_ = false;
     return Status();
   }
@@ -91,14 +88,14 @@ class AuditLog::Writer {
 
   bool was_rotated() const {
     struct stat current {};
-    if (is_standard_stream() || ::fstat(fd_, &current) != 0) return false;
+    if (is_standard_stream() || ::fstat(file_.get(), &current) != 0) return false;
     const FileState named = file_state(path_);
     return named.device != current.st_dev || named.inode != current.st_ino;
   }
 
   bool was_deleted() const {
     struct stat current {};
-    return ::fstat(fd_, &current) == 0 && current.st_nlink == 0;
+    return ::fstat(file_.get(), &current) == 0 && current.st_nlink == 0;
   }
 
   void write_batch(std::string_view lines) {
@@ -121,10 +118,10 @@ class AuditLog::Writer {
 
   // Leaves in `lines` what was not written.
   Status append(std::string_view& lines) {
-    if (torn_ && ::write(fd_, "\n", 1) != 1) return last_error("cannot write to ");
+    if (torn_ && ::write(file_.get(), "\n", 1) != 1) return last_error("cannot write to ");
     torn_ = false;
     while (!lines.empty()) {
-      const ssize_t written = ::write(fd_, lines.data(), lines.size());
+      const ssize_t written = ::write(file_.get(), lines.data(), lines.size());
       if (written < 0 && errno == EINTR) continue;
       if (written <= 0) return last_error("cannot write to ");
       torn_ = lines[static_cast<size_t>(written) - 1] != '\n';
@@ -135,7 +132,7 @@ class AuditLog::Writer {
 
   const std::string path_;
   const log::Logger logger_;
-  int fd_ = -1;
+  UniqueFd file_;
   bool torn_ = false;      // the file ends within a line
   uint64_t reported_ = 0;  // dropped lines that the file mentions
   std::atomic<uint64_t> dropped_{0};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/codec/percent.h"
 
 namespace gatehouse::v2keys {
 
@@ -156,24 +157,13 @@ class Reader {
 }  // namespace
 
 std::variant<std::string, Error> unescape(std::string_view text, bool plus_is_space) {
-  std::string plain;
-  plain.reserve(text.size());
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '+' && plus_is_space) {
-      plain += ' ';
-    } else if (text[i] != '%') {
-      plain += text[i];
-    } else {
-      const auto byte = ascii::parse_integer<uint8_t>(text.substr(i + 1, 2), 16);
-      if (!byte || i + 2 >= text.size()) {
-        return Error{ErrorCode::kInvalidForm,
-                     "invalid URL escape \"" + std::string(text.substr(i, 3)) + '"'};
-      }
-      plain += static_cast<char>(*byte);
-      i += 2;
-    }
+  if (const size_t at = codec::find_invalid_escape(text); at != std::string_view::npos) {
+    return Error{ErrorCode::kInvalidForm,
+                 "invalid URL escape \"" + std::string(text.substr(at, 3)) + '"'};
   }
-  return plain;
+  std::string encoded(text);
+  if (plus_is_space) std::ranges::replace(encoded, '+', ' ');
+  return codec::percent_decode_message(encoded);
 }
 
 std::variant<Request, Error> read_request(Method method, std::string path, std::string_view query,

@@ -1,21 +1,11 @@
 #include "member/api/request_log.h"
 
 #include <chrono>
-#include <ctime>
 
 #include "common/codec/rfc3339.h"
 #include "member/replica/slow_log.h"
 
 namespace gatehouse::api {
-
-namespace {
-
-std::string time_text(std::chrono::system_clock::time_point time) {
-  return codec::format_rfc3339(
-      std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch()));
-}
-
-}  // namespace
 
 void RequestLog::write(const rpc::Method& method, uint64_t duration_us) const {
   const std::chrono::microseconds took(duration_us);
@@ -26,7 +16,8 @@ void RequestLog::write(const rpc::Method& method, uint64_t duration_us) const {
     remote = finishing_->remote();
   }
   LOG_WARN_SLOW(logger_, "request stats",
-                {"start time", time_text(std::chrono::system_clock::now() - took)},
+                {"start time", codec::format_rfc3339<std::chrono::microseconds>(
+                                   std::chrono::system_clock::now() - took)},
                 {"time spent", took}, {"remote", remote}, {"response type", method.path()},
                 {"request count", stats.request_count}, {"request size", stats.request_bytes},
                 {"response count", stats.response_count}, {"response size", stats.response_bytes},

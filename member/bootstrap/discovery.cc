@@ -1,11 +1,11 @@
 #include "member/bootstrap/discovery.h"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/hex.h"
 #include "common/env/entropy.h"
 #include "common/loop/event_loop.h"
@@ -206,10 +206,8 @@ class Discovery {
 }  // namespace
 
 Result<size_t> parse_cluster_size(const std::string& text) {
-  size_t size = 0;
-  const char* end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, size);
-  if (error != std::errc() || rest != end || size == 0) {
+  const size_t size = ascii::parse_integer<size_t>(text).value_or(0);
+  if (size == 0) {
     return invalid_argument("discovery: size key is bad (\"" + text + "\")");
   }
   return size;

@@ -7,8 +7,8 @@
 #include <charconv>
 
 #include "common/base/ascii.h"
-#include "common/base/hex.h"
 #include "common/base/trim.h"
+#include "common/codec/percent.h"
 #include "etcd/errors.h"
 
 namespace gatehouse::membership {
@@ -54,13 +54,6 @@ Status check_host_and_port(std::string_view text, std::string_view authority) {
   return Status();
 }
 
-bool has_valid_escapes(std::string_view text) {
-  for (size_t at = text.find('%'); at != std::string_view::npos; at = text.find('%', at + 1)) {
-    if (at + 3 > text.size() || !parse_hex(text.substr(at + 1, 2))) return false;
-  }
-  return true;
-}
-
 bool is_url_text(std::string_view text, std::string_view also, bool non_ascii) {
   return std::all_of(text.begin(), text.end(), [&](char c) {
     const auto byte = static_cast<unsigned char>(c);
@@ -92,7 +85,7 @@ bool is_valid_authority(std::string_view text) {
 
 // etcd exits when it applies a membership change with a URL that Go cannot parse.
 bool etcd_can_parse(std::string_view url) {
-  if (!has_valid_escapes(url)) return false;
+  if (codec::find_invalid_escape(url) != std::string_view::npos) return false;
   url.remove_prefix(url.find(':') + 1);
   if (!url.starts_with("//")) return true;
   url.remove_prefix(2);

@@ -1,7 +1,5 @@
 #include "member/options/translation.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 
 #include "common/base/duration.h"
@@ -11,6 +9,7 @@
 #include "common/net/address.h"
 #include "common/net/local_addresses.h"
 #include "common/otlp/options.h"
+#include "common/tls/names.h"
 #include "member/backup/directory_target.h"
 
 namespace gatehouse::member {
@@ -29,16 +28,10 @@ Result<std::vector<Url>> unique_urls(std::vector<std::string> texts, const char*
   return urls;
 }
 
-bool is_ip(const std::string& host) {
-  in6_addr buffer{};
-  return inet_pton(AF_INET, host.c_str(), &buffer) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &buffer) == 1;
-}
-
 // A name would have to be resolved, and what it resolves to tomorrow may not be ours.
 void check_listening(const char* option, const std::vector<Url>& urls, config::Mistakes* mistakes) {
   for (const Url& url : urls) {
-    if (url.is_unix() || url.host == "localhost" || is_ip(url.host)) continue;
+    if (url.is_unix() || url.host == "localhost" || !tls::canonical_ip(url.host).empty()) continue;
     mistakes->add(option, "expected IP in URL for binding (" + url.to_string() + ")");
   }
 }
@@ -202,7 +195,7 @@ void check_peer_listener(const OptionValues& values, Options* options, config::M
     return;
   }
   Url listener = *remote;
-  if (!is_ip(listener.host)) listener.host = "0.0.0.0";
+  if (tls::canonical_ip(listener.host).empty()) listener.host = "0.0.0.0";
   std::string text =
       "this member advertises " + remote->to_string() +
       ", but listens for peers only on loopback; set --listen-peer-urls=" + listener.to_string();

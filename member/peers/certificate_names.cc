@@ -11,10 +11,6 @@ namespace gatehouse::member {
 
 namespace {
 
-bool contains(const std::vector<std::string>& texts, const std::string& text) {
-  return std::find(texts.begin(), texts.end(), text) != texts.end();
-}
-
 bool is_wildcard_name(std::string_view name) { return name.starts_with("*."); }
 
 bool matches_any(std::string_view host, const std::vector<std::string>& patterns) {

@@ -1,8 +1,8 @@
 #include "member/peers/peers.h"
 
-#include <charconv>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/hex.h"
 #include "common/codec/json_writer.h"
 #include "common/net/local_addresses.h"
@@ -356,10 +356,8 @@ std::string Peers::status() {
 }
 
 void Peers::promote(std::string member_id, std::string, Reply reply) {
-  uint64_t id = 0;
-  const auto [end, error] =
-      std::from_chars(member_id.data(), member_id.data() + member_id.size(), id);
-  if (error != std::errc() || end != member_id.data() + member_id.size()) {
+  const uint64_t id = ascii::parse_integer<uint64_t>(member_id).value_or(0);
+  if (id == 0) {
     return reply(text(404, "member " + member_id + " not found in cluster\n"));
   }
   auto shared = std::make_shared<Reply>(std::move(reply));

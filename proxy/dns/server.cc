@@ -82,7 +82,7 @@ Status Server::bind(const loop::SocketAddress& address, loop::ListeningSockets* 
   auto acceptor = loop::Acceptor::listen(
       loop_, (*datagrams)->local_address(),
       {.ceiling = [] { return loop::descriptor_ceilings().overflow; }, .sockets = sockets},
-      [this](loop::UniqueFd fd) { accept(std::move(fd)); },
+      [this](UniqueFd fd) { accept(std::move(fd)); },
       [this](const Status& why) {
         LOG_WARN_LIMITED(logger_, "temporarily not accepting DNS connections",
                          {"error", why.message()});
@@ -113,7 +113,7 @@ void Server::close() {
   if (retired_) std::exchange(retired_, nullptr)();
 }
 
-void Server::accept(loop::UniqueFd fd) {
+void Server::accept(UniqueFd fd) {
   auto socket = loop::Socket::adopt(loop_, std::move(fd));
   if (!socket.ok()) return;  // the peer is gone already
   const auto place = connections_.emplace(connections_.end());

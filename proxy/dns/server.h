@@ -48,7 +48,7 @@ class Server {
  private:
   Status bind(const loop::SocketAddress& address, loop::ListeningSockets* sockets);
   void check_retired();
-  void accept(loop::UniqueFd fd);
+  void accept(UniqueFd fd);
   void answer(std::string_view query, const loop::DatagramSocket::Route& from, bool may_wait);
 
   loop::EventLoop& loop_;

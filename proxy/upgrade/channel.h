@@ -27,7 +27,7 @@
 #include <string_view>
 #include <utility>
 
-#include "common/loop/unique_fd.h"
+#include "common/base/unique_fd.h"
 
 namespace gatehouse::upgrade {
 
@@ -52,7 +52,7 @@ class Channel {
   // A longer or malformed message closes the channel.
   static constexpr size_t kMaxMessageBytes = size_t{16} << 20;
 
-  explicit Channel(loop::UniqueFd socket) : socket_(std::move(socket)) {}
+  explicit Channel(UniqueFd socket) : socket_(std::move(socket)) {}
 
   // Never blocks. What the socket does not take at once is sent by later calls of any function.
   void send(std::string_view verb, std::string_view text = {});
@@ -67,7 +67,7 @@ class Channel {
  private:
   void flush();
 
-  loop::UniqueFd socket_;
+  UniqueFd socket_;
   std::string input_;
   std::string output_;
 };

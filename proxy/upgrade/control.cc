@@ -68,7 +68,7 @@ int complain(int status, const std::string& message) {
 int request_upgrade(pid_t pid) {
   const std::string process = "process " + std::to_string(pid);
   const loop::SocketAddress address = control_address(pid);
-  loop::UniqueFd connection(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  UniqueFd connection(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (connect(connection.get(), address.get(), address.size()) != 0 ||
       peer_credentials(connection.get()).value_or(ucred{}).pid != pid) {
     return complain(kExitNoProxy, process + " is not a running proxy that supports upgrades");

@@ -57,7 +57,7 @@ Status Inheritance::load() {
   if (fcntl(kChannelFd, F_SETFD, FD_CLOEXEC) != 0) {
     return invalid_argument(kSocketsVariable + std::string(" is for internal use; unset it"));
   }
-  predecessor.emplace(loop::UniqueFd(kChannelFd));
+  predecessor.emplace(UniqueFd(kChannelFd));
   int fd = kChannelFd;
   for (const char origin : origins) {
     GATEHOUSE_RETURN_IF_ERROR(sockets.inherit(++fd, loop::ListeningSockets::Origin{origin}));

@@ -20,7 +20,7 @@ namespace gatehouse::upgrade {
 
 class Predecessor {
  public:
-  explicit Predecessor(loop::UniqueFd channel) : channel_(std::move(channel)) {}
+  explicit Predecessor(UniqueFd channel) : channel_(std::move(channel)) {}
 
   // Polls `lacking` until this process lacks nothing that the old one has. So an upgrade never
   // makes things worse, and one unreachable cluster does not prevent it.

@@ -49,8 +49,8 @@ Result<Successor> Successor::start(std::vector<std::string> command_line,
                                    const loop::ListeningSockets& sockets) {
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return start_error(errno);
-  loop::UniqueFd ours(ends[0]);
-  const loop::UniqueFd theirs(ends[1]);
+  UniqueFd ours(ends[0]);
+  const UniqueFd theirs(ends[1]);
 
   std::vector<int> passed{theirs.get()};
   std::string origins;
@@ -60,7 +60,7 @@ Result<Successor> Successor::start(std::vector<std::string> command_line,
   }
   // Copies above the target range, so that moving one into place cannot overwrite another.
   const int end_fd = kChannelFd + static_cast<int>(passed.size());
-  std::vector<loop::UniqueFd> copies;
+  std::vector<UniqueFd> copies;
   for (const int fd : passed) {
     if (!copies.emplace_back(fcntl(fd, F_DUPFD_CLOEXEC, end_fd)).valid()) return start_error(errno);
   }
@@ -68,7 +68,7 @@ Result<Successor> Successor::start(std::vector<std::string> command_line,
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   int target = kChannelFd;
-  for (const loop::UniqueFd& copy : copies) {
+  for (const UniqueFd& copy : copies) {
     posix_spawn_file_actions_adddup2(&files, copy.get(), target++);
   }
   posix_spawn_file_actions_addclosefrom_np(&files, end_fd);

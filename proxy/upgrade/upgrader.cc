@@ -24,8 +24,7 @@ void Upgrader::open() {
   state_ = State::kIdle;
   auto control = loop::Acceptor::listen(
       loop_, control_address(getpid()), {},
-      [this](loop::UniqueFd connection) { on_request(std::move(connection)); },
-      [](const Status&) {});
+      [this](UniqueFd connection) { on_request(std::move(connection)); }, [](const Status&) {});
   if (control.ok()) {
     control_ = *std::move(control);
   } else {
@@ -40,7 +39,7 @@ void Upgrader::close() {
   state_ = State::kClosed;
 }
 
-void Upgrader::on_request(loop::UniqueFd connection) {
+void Upgrader::on_request(UniqueFd connection) {
   const bool allowed = may_request_upgrade(connection.get());
   Channel requester(std::move(connection));
   if (!allowed)

@@ -61,7 +61,7 @@ class Upgrader {
 
   bool in_progress() const { return state_ == State::kStarting || state_ == State::kCommitted; }
   Status check_can_start() const;
-  void on_request(loop::UniqueFd connection);
+  void on_request(UniqueFd connection);
   void poll();
   void poll_upgrade();
   void on_message(const Message& message);

@@ -6,17 +6,16 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
 #include <string_view>
 #include <utility>
 
 #include "common/base/ascii.h"
 #include "common/base/file_state.h"
+#include "common/base/unique_fd.h"
 #include "common/env/disk_file_system.h"
 #include "common/env/file_error.h"
 #include "common/env/whole_file.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::templates {
 namespace {
@@ -36,7 +35,7 @@ Status write_contents(int fd, const std::string& path, std::string_view text) {
 }
 
 Result<std::string> read_without_following(const std::string& path, bool only_own) {
-  const loop::UniqueFd file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   struct stat state {};
   if (!file.valid() || ::fstat(file.get(), &state) != 0)
     return env::file_error("open", path, errno);
@@ -125,7 +124,7 @@ Status Destination::stage(std::string text) {
   text_ = std::move(text);
   const std::string staged = staged_path();
   ::unlink(staged.c_str());
-  const loop::UniqueFd file(
+  const UniqueFd file(
       ::open(staged.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode_ ? 0600 : kNewFileMode));
   if (!file.valid()) return env::file_error("create", staged, errno);
   if (!mode_) {
@@ -164,7 +163,7 @@ Status Destination::install() const {
 }
 
 Status Destination::overwrite() const {
-  const loop::UniqueFd file(::open(path_.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const UniqueFd file(::open(path_.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   if (!file.valid()) return env::file_error("open", path_, errno);
   if (mode_ && (file_state(path_).mode & 0777) != *mode_ && ::fchmod(file.get(), *mode_) != 0) {
     return env::file_error("chmod", path_, errno);

@@ -254,12 +254,12 @@ TEST(HttpServer, TwoThousandIdleConnections) {
   const net::Address address = running.listen("127.0.0.1:0");
   const auto socket_address = *loop::SocketAddress::ip("127.0.0.1", address.port);
   // Plain blocking sockets: what is measured is the server.
-  std::vector<loop::UniqueFd> clients;
+  std::vector<UniqueFd> clients;
   const size_t before_kib = resident_kib();
   const std::string preface =
       std::string(net::kHttp2Preface) + std::string("\0\0\0\4\0\0\0\0\0", 9);
   for (size_t i = 0; i < kConnections; ++i) {
-    loop::UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     ASSERT_EQ(connect(fd.get(), socket_address.get(), socket_address.size()), 0);
     // Half of each protocol; HTTP/1 has made a request.
     const std::string_view bytes = i % 2 == 0 ? kGetHello : std::string_view(preface);
@@ -304,7 +304,7 @@ TEST(HttpServer, SaysWhenConnectionsOrDescriptorsRunOutAndRecovers) {
   const net::Address address = running.listen("127.0.0.1:0");
   const auto socket_address = *loop::SocketAddress::ip("127.0.0.1", address.port);
   {
-    loop::UniqueFd only(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    UniqueFd only(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     ASSERT_EQ(connect(only.get(), socket_address.get(), socket_address.size()), 0);
     ASSERT_TRUE(run_until(running.main, [&] { return running.observer.pauses.size() == 1; }));
     EXPECT_THAT(running.observer.pauses[0].message(), HasSubstr("1 connections are open"));
@@ -313,7 +313,7 @@ TEST(HttpServer, SaysWhenConnectionsOrDescriptorsRunOutAndRecovers) {
       run_until(running.main, [&] { return running.server->traffic().connections_closed == 1; }));
   running.observer.pauses.clear();
 
-  loop::UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   ASSERT_EQ(connect(fd.get(), socket_address.get(), socket_address.size()), 0);
   rlimit before{};
   ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
@@ -385,7 +385,7 @@ TEST(HttpServer, DrainUnderAStormOfConnections) {
     std::atomic<bool> stop{false};
     std::thread storm([&] {
       while (!stop) {
-        loop::UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+        UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
         if (connect(fd.get(), socket_address.get(), socket_address.size()) != 0) continue;
         if (send(fd.get(), kGetHello.data(), kGetHello.size(), MSG_NOSIGNAL) < 0) continue;
         pollfd ready{fd.get(), POLLIN, 0};

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/unique_fd.h"
 #include "common/loop/socket_address.h"
-#include "common/loop/unique_fd.h"
 
 namespace gatehouse::loop {
 

@@ -76,11 +76,11 @@ TEST(Tunnel, DeliversWhatArrivedWithTheResponse) {
   loop::EventLoop loop;
   std::array<int, 2> fds{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds.data()), 0);
-  const auto proxy = *loop::Socket::adopt(loop, loop::UniqueFd(fds[0]));
+  const auto proxy = *loop::Socket::adopt(loop, UniqueFd(fds[0]));
   loop::NotingSink at_proxy;
   proxy->start(at_proxy);
   std::optional<Status> opened;
-  Tunnel tunnel(loop, *loop::Socket::adopt(loop, loop::UniqueFd(fds[1])),
+  Tunnel tunnel(loop, *loop::Socket::adopt(loop, UniqueFd(fds[1])),
                 *parse_address("[fd80::1]:2379"),
                 "Basic YQ==", [&](const Status& status) { opened = status; });
   proxy->write("HTTP/1.1 200 OK\r\n\r\nfirst");

@@ -12,8 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   int ends[2];
   const int made = socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
   CHECK(made == 0);
-  upgrade::Channel sender{loop::UniqueFd(ends[0])};
-  upgrade::Channel receiver{loop::UniqueFd(ends[1])};
+  upgrade::Channel sender{UniqueFd(ends[0])};
+  upgrade::Channel receiver{UniqueFd(ends[1])};
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   sender.send(upgrade::kCommit, bytes);
   send(ends[0], data, size, 0);

@@ -13,7 +13,7 @@ namespace {
 class ChannelTest : public ::testing::Test {
  protected:
   void SetUp() override { ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends_), 0); }
-  loop::UniqueFd end(size_t i) const { return loop::UniqueFd(ends_[i]); }
+  UniqueFd end(size_t i) const { return UniqueFd(ends_[i]); }
 
   int ends_[2] = {-1, -1};
 };

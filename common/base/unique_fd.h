@@ -1,9 +1,11 @@
 // UniqueFd: owns a file descriptor and closes it.
 #pragma once
 
+#include <unistd.h>
+
 #include <utility>
 
-namespace gatehouse::loop {
+namespace gatehouse {
 
 class UniqueFd {
  public:
@@ -21,10 +23,14 @@ class UniqueFd {
   bool valid() const { return fd_ >= 0; }
   int get() const { return fd_; }
   int release() { return std::exchange(fd_, -1); }
-  void reset(int fd = -1);
+  void reset(int fd = -1) {
+    // Linux releases the descriptor even when close() reports an error.
+    if (fd_ >= 0) ::close(fd_);
+    fd_ = fd;
+  }
 
  private:
   int fd_ = -1;
 };
 
-}  // namespace gatehouse::loop
+}  // namespace gatehouse
