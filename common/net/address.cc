@@ -1,7 +1,8 @@
 #include "common/net/address.h"
 
-#include <charconv>
 #include <utility>
+
+#include "common/base/ascii.h"
 
 namespace gatehouse::net {
 namespace {
@@ -45,10 +46,9 @@ Result<Address> parse_host_port(std::string_view whole, std::string_view rest, A
     if (!fits) return bad(whole, "invalid character in the host name");
   }
   if (port.empty()) return bad(whole, kMissingPort);
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
-  if (error != std::errc() || end != port.data() + port.size()) {
-    return bad(whole, "the port must be a number from 0 to 65535");
-  }
+  const auto number = ascii::parse_integer<uint16_t>(port);
+  if (!number) return bad(whole, "the port must be a number from 0 to 65535");
+  address.port = *number;
   address.kind = Address::Kind::kTcp;
   address.host = without_zone_escape(host);
   return address;

@@ -2,10 +2,12 @@
 
 #include <arpa/inet.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 
 #include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/base/trim.h"
 #include "common/codec/base64.h"
 #include "common/codec/percent.h"
@@ -93,12 +95,9 @@ Result<HttpProxy> parse_proxy_url(std::string_view url) {
 
 bool matches_no_proxy(std::string_view list, const Address& address) {
   const std::string host = ascii::lower(address.host);
-  while (!list.empty()) {
-    const std::string_view entry = list.substr(0, list.find(','));
-    if (matches_entry(ascii::lower(trim(entry, kBlanks)), host, address.port)) return true;
-    list.remove_prefix(std::min(entry.size() + 1, list.size()));
-  }
-  return false;
+  return std::ranges::any_of(split_at(list, ','), [&](std::string_view entry) {
+    return matches_entry(ascii::lower(trim(entry, kBlanks)), host, address.port);
+  });
 }
 
 const ProxySettings& ProxySettings::from_environment() {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/trim.h"
 #include "common/rpc/server_call.h"
 #include "common/rpc/timeout.h"
 #include "common/rpc/wire.h"
@@ -49,10 +50,7 @@ std::string quoted(std::string_view text) {
 bool lists_gzip(std::string_view encodings) {
   while (!encodings.empty()) {
     const size_t comma = encodings.find(',');
-    std::string_view one = encodings.substr(0, comma);
-    while (!one.empty() && one.front() == ' ') one.remove_prefix(1);
-    while (!one.empty() && one.back() == ' ') one.remove_suffix(1);
-    if (one == "gzip") return true;
+    if (trim(encodings.substr(0, comma), " ") == "gzip") return true;
     if (comma == std::string_view::npos) return false;
     encodings.remove_prefix(comma + 1);
   }

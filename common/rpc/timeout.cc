@@ -1,7 +1,8 @@
 #include "common/rpc/timeout.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "common/base/ascii.h"
 
 namespace gatehouse::rpc {
 namespace {
@@ -33,10 +34,8 @@ Result<uint64_t> parse_timeout(std::string_view text) {
     return invalid_argument("transport: timeout string is too long: " + quoted_start(text));
   }
   const char unit = text.back();
-  uint64_t value = 0;
-  const char* end = text.data() + text.size() - 1;
-  const auto parsed = std::from_chars(text.data(), end, value);
-  const bool is_number = parsed.ec == std::errc() && parsed.ptr == end;
+  const auto number = ascii::parse_integer<uint64_t>(text.substr(0, text.size() - 1));
+  const uint64_t value = number.value_or(0);
   uint64_t milliseconds = 0;
   switch (unit) {
     case 'H':
@@ -60,7 +59,7 @@ Result<uint64_t> parse_timeout(std::string_view text) {
     default:
       return invalid_argument("transport: timeout unit is not recognized: " + quoted_start(text));
   }
-  if (!is_number) return invalid_argument("transport: malformed timeout: " + quoted_start(text));
+  if (!number) return invalid_argument("transport: malformed timeout: " + quoted_start(text));
   return milliseconds;  // eight digits of hours are 3.6e14 ms
 }
 

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/base/trim.h"
 #include "common/codec/base64.h"
 #include "common/codec/percent.h"
@@ -24,18 +25,15 @@ bool is_metadata_key(std::string_view name) {
 }
 
 Status add_binary(Metadata& metadata, const http::Headers::Field& field) {
-  std::string_view rest = field.value;
-  while (true) {
-    const size_t comma = rest.find(',');
-    Result<std::string> bytes = codec::base64_decode(trim(rest.substr(0, comma), " "));
+  for (const std::string_view item : split_at(field.value, ',')) {
+    Result<std::string> bytes = codec::base64_decode(trim(item, " "));
     if (!bytes.ok()) {
       return internal_error("malformed binary metadata in header \"" + std::string(field.name) +
                             "\": " + bytes.status().message());
     }
     metadata.emplace_back(field.name, *std::move(bytes));
-    if (comma == std::string_view::npos) return Status();
-    rest.remove_prefix(comma + 1);
   }
+  return {};
 }
 
 }  // namespace
@@ -117,16 +115,14 @@ void append_status(http::Headers& headers, const Status& status) {
 std::optional<Status> status_from(const http::Headers& trailers) {
   const std::optional<std::string_view> number = trailers.get("grpc-status");
   if (!number) return std::nullopt;
-  int64_t code = 0;
-  const char* end = number->data() + number->size();
-  const auto parsed = std::from_chars(number->data(), end, code);
-  if (parsed.ec != std::errc() || parsed.ptr != end) {
+  const auto code = ascii::parse_integer<int64_t>(*number);
+  if (!code) {
     return Status(StatusCode::kUnknown, "transport: malformed grpc-status: \"" +
                                             std::string(number->substr(0, 40)) + "\"");
   }
-  if (code == 0) return Status();
+  if (*code == 0) return Status();
   const std::optional<std::string_view> message = trailers.get("grpc-message");
-  return Status(status_code_from_int(code),
+  return Status(status_code_from_int(*code),
                 message ? codec::percent_decode_message(*message) : std::string());
 }
 

@@ -71,7 +71,7 @@ void Output::field(std::string_view name, std::string_view value) {
   line("\"" + std::string(name) + "\" : " + std::string(value));
 }
 void Output::id_field(std::string_view name, uint64_t id) {
-  field(name, hex ? ctl::hex(id) : std::to_string(id));
+  field(name, hex ? to_hex(id) : std::to_string(id));
 }
 void Output::lease_field(std::string_view name, int64_t id) {
   field(name, hex ? to_hex(static_cast<uint64_t>(id), 16) : std::to_string(id));

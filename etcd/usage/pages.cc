@@ -1,8 +1,8 @@
 #include "etcd/usage/pages.h"
 
-#include <charconv>
 #include <string>
 
+#include "common/base/ascii.h"
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "etcd/transcode/envelope.h"
@@ -15,10 +15,10 @@ constexpr uint64_t kTopPageTimeoutMs = 10'000;
 constexpr uint64_t kDiskPageTimeoutMs = 300'000;
 
 Status parse_count(std::string_view name, std::string_view text, uint64_t& count) {
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, count);
-  if (error == std::errc() && stop == end) return Status();
-  return invalid_argument(std::string(name) + " must be a non-negative integer");
+  const auto number = ascii::parse_integer<uint64_t>(text);
+  if (!number) return invalid_argument(std::string(name) + " must be a non-negative integer");
+  count = *number;
+  return {};
 }
 
 Status set_parameter(gatehousepb::TopRequest& request, std::string_view name,

@@ -1,7 +1,6 @@
 #include "etcd/v2keys/cluster.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string>
 #include <utility>
@@ -83,10 +82,9 @@ class ClusterRequest final : public http::StreamHandler {
     if (path_ == "/v2/members/leader") return tell_leader();
     if (method == "GET") return list([this](const auto& all) { answer(members(all)); });
     if (method == "POST") return add();
-    const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), id_, 16);
-    if (error != std::errc() || end != id.data() + id.size()) {
-      return answer(message(404, "No such member: " + std::string(id)));
-    }
+    const auto number = parse_hex(id);
+    if (!number) return answer(message(404, "No such member: " + std::string(id)));
+    id_ = *number;
     if (method == "DELETE") return remove();
     update();
   }

@@ -59,10 +59,7 @@ Status check_advertised(const std::string& name, const std::vector<std::string>&
 
 Result<InitialCluster> parse_initial_cluster(std::string_view text) {
   std::map<std::string, std::vector<std::string>> given;
-  while (!text.empty()) {
-    const size_t comma = std::min(text.find(','), text.size());
-    const std::string_view item = text.substr(0, comma);
-    text.remove_prefix(std::min(comma + 1, text.size()));
+  for (const std::string_view item : split_at(text, ',')) {
     if (item.empty()) continue;
     const size_t equals = std::min(item.find('='), item.size());
     given[std::string(item.substr(0, equals))].emplace_back(

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "common/base/ascii.h"
 #include "common/base/trim.h"
@@ -41,13 +40,9 @@ Status check_host_and_port(std::string_view text, std::string_view authority) {
     return not_a_url(text,
                      "invalid character \"" + std::string(1, host[bad]) + "\" in host name");
   }
-  if (!port.empty()) {
-    uint16_t number = 0;
-    const char* const end = port.data() + port.size();
-    const auto [stop, error] = std::from_chars(port.data() + 1, end, number);
-    if (port.front() != ':' || (port.size() > 1 && (error != std::errc() || stop != end))) {
-      return not_a_url(text, "invalid port \"" + std::string(port) + "\" after host");
-    }
+  if (!port.empty() && port != ":" &&
+      (port.front() != ':' || !ascii::parse_integer<uint16_t>(port.substr(1)))) {
+    return not_a_url(text, "invalid port \"" + std::string(port) + "\" after host");
   }
   const bool many_colons = !host.starts_with('[') && host.find(':') != std::string_view::npos;
   if (port.size() < 2 || many_colons) return no_host_and_port(text);

@@ -1,7 +1,5 @@
 #include "member/schema/member_json.h"
 
-#include <charconv>
-
 #include "common/base/ascii.h"
 #include "common/base/utf8.h"
 #include "common/codec/json_cursor.h"
@@ -46,10 +44,9 @@ bool read(JsonCursor& cursor, uint64_t& out) {
   if (next < '0' || next > '9') return cursor.fail("a number was expected");
   std::string_view digits;
   if (!cursor.read_number(digits)) return false;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), out);
-  if (error != std::errc() || end != digits.data() + digits.size()) {
-    return cursor.fail("an unsigned 64-bit number was expected");
-  }
+  const auto number = ascii::parse_integer<uint64_t>(digits);
+  if (!number) return cursor.fail("an unsigned 64-bit number was expected");
+  out = *number;
   return true;
 }
 

@@ -1,4 +1,3 @@
-#include <charconv>
 #include <utility>
 
 #include "common/base/check.h"
@@ -94,10 +93,8 @@ Result<std::vector<std::string>> remove_databases_before(env::FileSystem& files,
   return remove_those(files, directory, [index](std::string_view name) {
     if (!name.ends_with(kDatabaseSuffix)) return false;
     name.remove_suffix(kDatabaseSuffix.size());
-    uint64_t its_index = 0;
-    const auto [end, error] =
-        std::from_chars(name.data(), name.data() + name.size(), its_index, 16);
-    return error == std::errc() && end == name.data() + name.size() && its_index < index;
+    const auto its_index = parse_hex(name);
+    return its_index && *its_index < index;
   });
 }
 

@@ -61,10 +61,6 @@ bool travels(uint64_t type) {
 
 }  // namespace
 
-size_t encoded_bytes(const raft::Message& message) {
-  return size_of(message, encode_snapshot(message).size());
-}
-
 void append_entry(std::string& out, const raft::Entry& entry) {
   append_field(out, Entry::kType, static_cast<uint64_t>(entry.type));
   append_field(out, Entry::kTerm, entry.term);

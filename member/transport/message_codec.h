@@ -16,7 +16,6 @@
 
 namespace gatehouse::transport {
 
-size_t encoded_bytes(const raft::Message& message);
 void append_message(std::string& out, const raft::Message& message);
 // raft::encoded_size(entry) bytes.
 void append_entry(std::string& out, const raft::Entry& entry);

@@ -164,8 +164,6 @@ void Transport::update_self(std::vector<std::string> urls) {
 
 void Transport::recheck_histories() { ++shared_->history_epoch; }
 
-bool Transport::has_peer(raft::NodeId id) const { return shared_->peer(id) != nullptr; }
-
 std::vector<Transport::PeerView> Transport::peers() const {
   std::vector<PeerView> views;
   for (const auto& [id, peer] : shared_->peers) views.push_back(peer->view());

@@ -129,7 +129,6 @@ class Transport {
   // Open streams ask Handler::refuses_history() again before their next message.
   void recheck_histories();
 
-  bool has_peer(raft::NodeId id) const;
   // What is on its way to a peer, and how.
   struct PeerView {
     raft::NodeId id = 0;

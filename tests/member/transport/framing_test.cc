@@ -47,7 +47,6 @@ TEST(MessageCodec, WritesWhatProtobufWritesAndReadsItBack) {
     std::string bytes;
     append_message(bytes, message);
     ASSERT_EQ(bytes, raft::to_proto(message).SerializeAsString());
-    ASSERT_EQ(bytes.size(), encoded_bytes(message));
     const Result<raft::Message> read = decode_message(bytes);
     ASSERT_TRUE(read.ok()) << read.status().to_string();
     ASSERT_TRUE(same(*read, message));
@@ -146,7 +145,7 @@ TEST(AppendStream, ReadsAndWritesWhatEtcdSends) {
   std::string bytes;
   encoder.append(bytes, first);
   EXPECT_EQ(bytes[0], 2);
-  EXPECT_EQ(bytes.size(), 1 + 8 + encoded_bytes(first));
+  EXPECT_EQ(bytes.size(), 1 + 8 + raft::to_proto(first).ByteSizeLong());
   const size_t after_first = bytes.size();
   AppendEncoder::append_heartbeat(bytes);
   encoder.append(bytes, commit);

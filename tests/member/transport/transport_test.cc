@@ -76,7 +76,7 @@ TEST(Transport, MessagesGoByPostUntilTheStreamsAreUp) {
   two.send(message_to(1, MessageType::kVoteResponse));
   net.sim.advance(50);
   ASSERT_EQ(one.messages.size(), 1u);
-  EXPECT_FALSE(two.transport->has_peer(1));
+  EXPECT_TRUE(two.transport->peers().empty());
 }
 
 TEST(Transport, SurvivesCutConnections) {
@@ -252,7 +252,7 @@ TEST(Transport, ARemovedMemberIsTold) {
   net.sim.advance(300);
   one.removed.insert(2);
   one.transport->remove_peer(2);
-  EXPECT_FALSE(one.transport->has_peer(2));
+  EXPECT_TRUE(one.transport->peers().empty());
   net.sim.advance(300);
   ASSERT_FALSE(two.removals.empty());
   EXPECT_THAT(two.removals[0], HasSubstr("permanently removed"));
