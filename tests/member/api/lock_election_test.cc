@@ -86,7 +86,7 @@ TEST_F(ConcurrencyTest, TheQueueMovesOnOneByOne) {
   EXPECT_EQ(second->text(), "(waits)");
   EXPECT_EQ(third->text(), "(waits)");
   EXPECT_EQ(etcd_.names(), Names({"n/1", "n/10", "n/2"}));
-  etcd_.remove({"n/1"});
+  etcd_.remove("n/1");
   sim_.run_until_idle();
   EXPECT_EQ(second->text(), "OK");
   EXPECT_EQ(third->text(), "(waits)");
@@ -111,7 +111,7 @@ TEST_F(ConcurrencyTest, TheLeaseOfOneWhoWaitsEnds) {
   etcd_.revoke(2);
   sim_.run_until_idle();
   EXPECT_EQ(second->text(), "(waits)");
-  etcd_.remove({"n/1"});
+  etcd_.remove("n/1");
   sim_.run_until_idle();
   EXPECT_EQ(second->text(), "Unknown: mutex: session is expired");
 }
@@ -173,13 +173,13 @@ TEST_F(ConcurrencyTest, ALateCleanupSparesTheRetry) {
       abandoned->call.reset();
       sim_.run_until_idle();
       etcd_.txn_delay_ms = 0;
-      if (released_before_retry) etcd_.remove({"n/1"});
+      if (released_before_retry) etcd_.remove("n/1");
       const auto retry = acquire(2);
-      if (!released_before_retry) etcd_.remove({"n/1"});
+      if (!released_before_retry) etcd_.remove("n/1");
       sim_.advance(2000);
       EXPECT_EQ(retry->text(), "OK");
       ASSERT_EQ(etcd_.names(), Names({"n/2"}));
-      etcd_.remove({"n/2"});
+      etcd_.remove("n/2");
     }
   };
   check([this](int64_t lease) { return lock(lease); });
@@ -195,7 +195,7 @@ TEST_F(ConcurrencyTest, InAMixedClusterALateCleanupSparesTheFirstKey) {
   retried_on_etcd->call.reset();
   abandoned->call.reset();
   sim_.run_until_idle();
-  etcd_.remove({"n/1"});
+  etcd_.remove("n/1");
   sim_.advance(2000);
   EXPECT_EQ(etcd_.names(), Names({"n/2"}));
 }
@@ -239,8 +239,8 @@ TEST_F(ConcurrencyTest, CampaignWithAnotherValueProclaimsIt) {
   const auto again = campaign(1, "b");
   EXPECT_EQ(again->text(), "OK");
   EXPECT_EQ(again->response.leader().rev(), 2);
-  EXPECT_EQ(etcd_.keys["n/1"].value(), "b");
-  EXPECT_EQ(etcd_.keys["n/1"].create_revision(), 2);
+  EXPECT_EQ(etcd_.pairs["n/1"].value(), "b");
+  EXPECT_EQ(etcd_.pairs["n/1"].create_revision(), 2);
 }
 
 struct Observer final : rpc::ClientHandler {
@@ -280,7 +280,7 @@ TEST_F(ConcurrencyTest, ASlowObserver) {
   EXPECT_EQ(observer.seen, 1001u);
   // The next leader, and the one after it that was there before.
   etcd_.put("n/2", "second", 2);
-  etcd_.remove({"n/1"});
+  etcd_.remove("n/1");
   sim_.run_until_idle();
   EXPECT_EQ(observer.last.kv().value(), "second");
   EXPECT_FALSE(observer.status);

@@ -13,12 +13,17 @@
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 #include "tests/common/sim/executor.h"
+#include "tests/etcd/fake_keys.h"
 
 namespace gatehouse::agent::testing {
 
-class FakeCluster {
+class FakeCluster : public etcd::testing::FakeKeys {
  public:
   explicit FakeCluster(env::SimExecutor& sim) : sim_(sim), target(server_, sim) {
+    has_lease = [this](int64_t id) { return leases_.contains(id); };
+    on_event = [this](const mvccpb::Event& event) {
+      if (event.type() == mvccpb::Event::DELETE) deleted.push_back(event.kv().key());
+    };
     add<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse>(
         "etcdserverpb.Lease", "LeaseGrant", [this](const auto& request, auto& response) {
           const int64_t id = ++last_lease_;
@@ -44,9 +49,7 @@ class FakeCluster {
     add<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>(
         "etcdserverpb.Lease", "LeaseTimeToLive", [this](const auto& request, auto& response) {
           response.set_ttl(leases_.contains(request.id()) ? 1 : -1);
-          for (const auto& [key, record] : records_) {
-            if (record.lease == request.id()) response.add_keys(key);
-          }
+          for (const std::string& key : keys_of(request.id())) response.add_keys(key);
           return Status();
         });
     add<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
@@ -58,28 +61,21 @@ class FakeCluster {
   std::map<std::string, std::string> keys() {
     expire();
     std::map<std::string, std::string> all;
-    for (const auto& [key, record] : records_) all[key] = record.value;
+    for (const auto& [key, pair] : pairs) all[key] = pair.value();
     return all;
   }
-  int64_t lease_of(const std::string& key) { return records_.at(key).lease; }
+  int64_t lease_of(const std::string& key) { return pairs.at(key).lease(); }
   size_t leases() {
     expire();
     return leases_.size();
   }
   void revoke(int64_t lease) {
     leases_.erase(lease);
-    std::erase_if(records_, [&](const auto& record) {
-      if (record.second.lease != lease) return false;
-      deleted.push_back(record.first);
-      return true;
-    });
-  }
-  // As another client does.
-  void put(const std::string& key, const std::string& value, int64_t lease = 0) {
-    records_[key] = {value, lease, ++revision_};
+    FakeKeys::revoke(lease);
   }
   void grant(int64_t id, int64_t ttl_s) { leases_[id] = {ttl_s, sim_.now_ms() + ms(ttl_s)}; }
-  void remove(const std::string& key) { records_.erase(key); }
+  // By another client, so the key is not listed in `deleted`.
+  void remove(const std::string& key) { pairs.erase(key); }
   // No leader: nothing is answered and no lease ends; when there is one again, their time begins
   // anew.
   void set_away(bool away) {
@@ -103,11 +99,6 @@ class FakeCluster {
   struct Lease {
     int64_t ttl_s;
     uint64_t ends_ms;
-  };
-  struct Record {
-    std::string value;
-    int64_t lease;
-    int64_t revision;
   };
 
   static uint64_t ms(int64_t seconds) { return static_cast<uint64_t>(seconds) * 1000; }
@@ -141,71 +132,14 @@ class FakeCluster {
     if (read_only && !only_reads) {
       return Status(StatusCode::kPermissionDenied, "etcdserver: permission denied");
     }
-    GATEHOUSE_RETURN_IF_ERROR(apply(request, response));
+    GATEHOUSE_RETURN_IF_ERROR(transact(request, response));
     response_bytes += response.ByteSizeLong();
     return loses_answers ? unavailable("etcdserver: request timed out") : Status();
-  }
-
-  bool holds(const etcdserverpb::Compare& compare) const {
-    const auto found = records_.find(compare.key());
-    const Record record = found == records_.end() ? Record{} : found->second;
-    switch (compare.target()) {
-      case etcdserverpb::Compare::VALUE:
-        return record.value == compare.value();
-      case etcdserverpb::Compare::MOD:
-        return record.revision == compare.mod_revision();
-      case etcdserverpb::Compare::VERSION:  // greater than 0
-        return found != records_.end();
-      default:
-        return record.lease == compare.lease();
-    }
-  }
-
-  Status apply(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
-    response.set_succeeded(true);
-    for (const auto& compare : request.compare()) {
-      if (!holds(compare)) response.set_succeeded(false);
-    }
-    const auto& operations = response.succeeded() ? request.success() : request.failure();
-    for (const auto& operation : operations) {
-      const int64_t lease = operation.request_put().lease();
-      if (lease != 0 && !leases_.contains(lease)) {
-        return not_found("etcdserver: requested lease not found");
-      }
-    }
-    for (const auto& operation : operations) {
-      if (operation.has_request_txn()) {
-        etcdserverpb::TxnResponse inner;
-        GATEHOUSE_RETURN_IF_ERROR(apply(operation.request_txn(), inner));
-      } else if (operation.has_request_range()) {
-        auto* const range = response.add_responses()->mutable_response_range();
-        const std::string& first = operation.request_range().key();
-        const std::string& end = operation.request_range().range_end();
-        for (auto found = records_.lower_bound(first);
-             found != records_.end() && (found->first == first || found->first < end); ++found) {
-          mvccpb::KeyValue* const pair = range->add_kvs();
-          pair->set_key(found->first);
-          pair->set_mod_revision(found->second.revision);
-          if (operation.request_range().keys_only()) continue;
-          pair->set_value(found->second.value);
-          pair->set_lease(found->second.lease);
-        }
-      } else if (operation.has_request_put()) {
-        const auto& put = operation.request_put();
-        const std::string value = put.ignore_value() ? records_.at(put.key()).value : put.value();
-        records_[put.key()] = {value, put.lease(), ++revision_};
-      } else if (records_.erase(operation.request_delete_range().key()) > 0) {
-        deleted.push_back(operation.request_delete_range().key());
-      }
-    }
-    return Status();
   }
 
   env::SimExecutor& sim_;
   rpc::Server server_;
   std::map<int64_t, Lease> leases_;
-  std::map<std::string, Record> records_;
-  int64_t revision_ = 1;
   int64_t last_lease_ = 100;
   bool away_ = false;
 

@@ -19,11 +19,18 @@
 #include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
 #include "proxy/mirror/tree.h"
+#include "tests/etcd/fake_keys.h"
 
 namespace gatehouse::services::testing {
 
-class FakeMember {
+class FakeMember : public etcd::testing::FakeKeys {
  public:
+  FakeMember() {
+    on_event = [this](const mvccpb::Event&) {
+      for (Stream* stream : streams_) stream->catch_up();
+    };
+  }
+
   void add_to(rpc::Server& server) {
     server.add({"etcdserverpb.KV", "Range", rpc::MethodKind::kUnary},
                [this](rpc::ServerCall& call) { return std::make_unique<Read>(call, *this); });
@@ -40,7 +47,7 @@ class FakeMember {
           if (request.success_size() > max_txn_ops) return etcd::errors::kTooManyOps.status();
           for (const etcdserverpb::RequestOp& operation : request.success()) {
             GATEHOUSE_RETURN_IF_ERROR(check(call, operation.request_range()));
-            range(operation.request_range(), *response.add_responses()->mutable_response_range());
+            answer(operation.request_range(), *response.add_responses()->mutable_response_range());
           }
           set_header(response.mutable_header());
           return Status();
@@ -61,26 +68,6 @@ class FakeMember {
                [this](rpc::ServerCall& call) { return std::make_unique<Renewals>(call, *this); });
   }
 
-  int64_t put(const std::string& key, const std::string& value) {
-    mvccpb::KeyValue& pair = pairs_[key];
-    ++revision;
-    if (pair.key().empty()) pair.set_create_revision(revision);
-    pair.set_key(key);
-    pair.set_value(value);
-    pair.set_mod_revision(revision);
-    pair.set_version(pair.version() + 1);
-    tell(mvccpb::Event::PUT, pair);
-    return revision;
-  }
-
-  int64_t remove(const std::string& key) {
-    pairs_.erase(key);
-    mvccpb::KeyValue tombstone;
-    tombstone.set_key(key);
-    tombstone.set_mod_revision(++revision);
-    tell(mvccpb::Event::DELETE, tombstone);
-    return revision;
-  }
   // No watcher is ever sent the events of the next revision.
   void lose_next_event() { lost_revisions_.insert(revision + 1); }
 
@@ -108,7 +95,6 @@ class FakeMember {
     return sum;
   }
 
-  int64_t revision = 1;
   uint64_t cluster_id = 77;
   uint64_t member_id = 1;
   uint64_t term = 2;
@@ -166,8 +152,8 @@ class FakeMember {
     void on_half_close() override {
       const Status allowed = member_.check(call_, request_);
       if (!allowed.ok()) return call_.finish(allowed);
-      member_.range(request_, response_,
-                    rpc::find(call_.metadata(), etcd::kAskDigestKey).has_value());
+      member_.answer(request_, response_,
+                     rpc::find(call_.metadata(), etcd::kAskDigestKey).has_value());
       const uint64_t delay_ms =
           member_.read_delay_ms + (request_.serializable() ? 0 : member_.linearizable_delay_ms);
       delay_ms == 0 ? respond() : timer_.arm(delay_ms);
@@ -327,7 +313,7 @@ class FakeMember {
         etcdserverpb::WatchResponse answer;
         member_.set_header(answer.mutable_header());
         answer.set_watch_id(id);
-        for (const mvccpb::Event& event : member_.history_) {
+        for (const mvccpb::Event& event : member_.history) {
           if (event.kv().mod_revision() < watcher.next || watcher.filtered) continue;
           if (!watcher.range().contains(event.kv().key())) continue;
           if (member_.lost_revisions_.contains(event.kv().mod_revision())) continue;
@@ -380,52 +366,24 @@ class FakeMember {
     header->set_raft_term(term);
   }
 
-  void range(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse& response,
-             bool digests = false) {
-    set_header(response.mutable_header());
+  void answer(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse& response,
+              bool digests = false) {
     ++(request.count_only() ? revisions_asked : request.min_mod_revision() > 0 ? proofs : reads);
-    etcd::RangeDigest digest;
-    const mirror::KeyRange range{request.key(), request.range_end()};
-    const bool past = request.revision() > 0 && request.revision() < revision &&
-                      (digests || !request.count_only());
-    std::map<std::string, mvccpb::KeyValue> earlier;
-    for (size_t i = 0; past && i < history_.size(); ++i) {
-      const mvccpb::KeyValue& pair = history_[i].kv();
-      if (pair.mod_revision() > request.revision() || !range.contains(pair.key())) continue;
-      earlier[pair.key()] = pair;
-      if (history_[i].type() == mvccpb::Event::DELETE) earlier.erase(pair.key());
-    }
-    for (const auto& [key, pair] : past ? earlier : pairs_) {
-      if (!range.contains(key)) continue;
-      response.set_count(response.count() + 1);
-      if (digests) digest.add(codec::crc32c(pair.SerializeAsString()));
-      if (request.count_only() || pair.mod_revision() < request.min_mod_revision()) continue;
-      if (request.limit() == 0 || response.kvs_size() < request.limit()) {
-        mvccpb::KeyValue& sent = *response.add_kvs() = pair;
-        if (request.keys_only()) sent.clear_value();
-        ++pairs_sent;
-        payload_bytes += sent.ByteSizeLong();
-      } else {
-        response.set_more(true);
-      }
-    }
+    range(request, response);
+    set_header(response.mutable_header());
+    pairs_sent += response.kvs_size();
+    for (const mvccpb::KeyValue& pair : response.kvs()) payload_bytes += pair.ByteSizeLong();
     if (!digests) return;
+    etcd::RangeDigest digest;
+    for (const mvccpb::KeyValue& pair : select(request)) {
+      digest.add(codec::crc32c(pair.SerializeAsString()));
+    }
     std::string field;
     digest.append_to(field);
     CHECK(response.MergeFromString(field));
   }
 
-  void tell(mvccpb::Event::EventType type, const mvccpb::KeyValue& pair) {
-    mvccpb::Event event;
-    event.set_type(type);
-    *event.mutable_kv() = pair;
-    history_.push_back(std::move(event));
-    for (Stream* stream : streams_) stream->catch_up();
-  }
-
   bool has_leader_ = true;
-  std::map<std::string, mvccpb::KeyValue> pairs_;
-  std::vector<mvccpb::Event> history_;
   std::set<int64_t> lost_revisions_;
   std::set<Stream*> streams_;
   std::set<Renewals*> renewals_;
