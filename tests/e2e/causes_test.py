@@ -183,6 +183,15 @@ class Causes(support.Case):
         found += problems(members, "--command-timeout=1s")
         self.assertEqual([each["advice"].startswith("nothing listens there") for each in found], [True] * 6)
 
+    def test_a_proxy_without_clients_logs_a_member_that_crashes_or_is_already_down(self) -> None:
+        member = self.members().members[0]
+        connected = self.proxy([member.endpoint])
+        self.assertEqual(support.get(connected.port, "a")[0], 200)
+        self.assertNotIn("to a member", connected.log())
+        member.kill()
+        for proxy in (connected, self.serving(support.PROXY, f"--endpoints={member.endpoint}", "--listen-addr=127.0.0.1:0")):
+            self.assertRegex(self.assert_logs(proxy, "cannot connect to a member"), rf'{member.endpoint}.*"error":"[^"]')
+
 
 class WithoutMembers(support.Case):
     def test_another_grpc_server_is_not_healthy(self) -> None:

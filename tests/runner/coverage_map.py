@@ -44,7 +44,7 @@ ROWS = {
     "common/metrics": "e2e/metrics e2e/references compatibility/metrics conformance/member-metrics dashboards/prometheus",
     "common/net": f"{REQUEST_PATH} e2e/tls e2e/wildcards e2e/socket_activation e2e/gateway network/brief",
     "common/otlp": "e2e/secrets",
-    "common/rpc": f"{HTTP} {MEMORY} e2e/proxy_faults e2e/slow_transfers e2e/upstreams conformance/member-grpc-etcd-3.7",
+    "common/rpc": f"{HTTP} {MEMORY} e2e/grpc_proxy_faults e2e/slow_transfers e2e/upstreams conformance/member-grpc-etcd-3.7",
     "common/tls": "e2e/tls e2e/certificate_* e2e/renewal e2e/credentials",
     "common/trace": "e2e/debug_pages",
     "common/web": f"{ROUTES} e2e/rest_web",
@@ -108,8 +108,8 @@ ROWS = {
                       "e2e/upstreams e2e/login_storm conformance/cluster-mirror-*",
     "proxy/queue": f"{REQUEST_PATH} clients/neighbors-brief clients/comparison-brief",
     "proxy/upgrade": "e2e/upgrade e2e/socket_activation e2e/proxy_idle_watchers",
-    "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/proxy_faults e2e/impaired_members e2e/lost_member e2e/wrong_cluster "
-                      "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct e2e/faults e2e/frozen_members e2e/rolling "
+    "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/grpc_proxy_faults e2e/impaired_members e2e/wrong_cluster "
+                      "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct e2e/killed_members e2e/frozen_members e2e/rolling "
                       "e2e/deadlines e2e/causes cluster/history_proxy",
     "proxy/usage": "e2e/usage",
 

@@ -51,7 +51,7 @@ STAGES = {
         r"cluster/(overload|snapshot|history|recovery|membership|graceful_stop|integrity|autopilot_(copy|rejoin))",
         # The proxy's mirrors, faults, life cycle and namespaces.
         r"e2e/(mirror_consistency|mirror_truth|mirrors_by_use|watch_contract|balancing|gateway|lifecycle)",
-        r"e2e/(faults|proxy_faults|impaired_members|frozen_members|deadlines|rolling|causes)", r"conformance/namespace-.*",
+        r"e2e/((killed|frozen|impaired)_members|grpc_proxy_faults|deadlines|rolling|causes)", r"conformance/namespace-.*",
         # With Go.
         r"conformance/member-.*-etcd-3\.7", r"conformance/cluster-mirror-(grpc|rest)", r"e2e/(backup|doctor)_etcd", r"e2e/mistakes",
         r"conformance/(auth-matrix|odd-values|member-metrics|slow-log|old-data)",
@@ -69,7 +69,7 @@ STAGES = {
         r"clients/.*-oracle", r"ctl/(differential-.*|backups|data_directory|connection)",
         r"cluster/(corruption|many_keys|auth|taken_over|restart|backups|downgrade|lease)",
         r"cluster/autopilot_(join|space)", r"crash/(kill-oracle|cluster-.*|failover|stall|disk)",
-        r"e2e/(slow_clients|discovery|registration|proxy_weaknesses|odd_requests|memory|slow_disk)",
+        r"e2e/(slow_clients|discovery|registration|grpc_proxy_cache|odd_requests|memory|slow_disk)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|gone_clients)",
         r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults|backup_s3)", r"ui/.*",
     ), packages=("clients", "node"), targets=("all",), needs=(
@@ -104,7 +104,7 @@ CI_STAGES = ("default", "lint", "integration", "asan")
 # earlier run in the same directory.
 LONG = (r"lint/(tidy|clang)|[at]san/cluster|conformance/(cluster-.*grpc|cluster-mirror-rest|auth-matrix)|cluster/snapshot|"
         r"e2e/(mirror_auth|broken_responses|auth_changes.*|impaired_members)|examples/(takeover|zero-downtime|three-hosts)|"
-        r"e2e/proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief|"
+        r"e2e/grpc_proxy_faults|dashboards/overview(-mbedtls)?|clients/comparison-brief|"
         r"cluster/(released|founder|remedies)|e2e/((lost|local)_services|mirror_proofs|borrowed_mirrors|(backup_)?restore|watch_get|"
         r"wrong_cluster|upgrade|tutorial)|ctl/long_running")
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""Members that die, stall, leave and come back under load.    faults_test.py [--proxy PROGRAM] [TEST]"""
+"""Members that die, stall, leave and come back under load.    killed_members_test.py [--proxy PROGRAM] [TEST]"""
 
 import base64
 import collections
