@@ -38,23 +38,6 @@ bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
   return kind.repeat == Repeat::kNever && (rpc == nullptr || !rpc->repeatable);
 }
 
-// `result` is null if the client has canceled the call. `complete`: the response has arrived.
-queue::Ending ending_of(const rpc::CallResult* result, bool complete) {
-  if (complete) return queue::Ending::kAnswered;
-  if (result == nullptr) return queue::Ending::kAbandoned;
-  // A quick refusal would pass for a short delay, although the member is overloaded.
-  if (result->executed == rpc::Executed::kNo ||
-      etcd::errors::kTooManyRequests.matches(result->status)) {
-    return queue::Ending::kOther;
-  }
-  // A member that reports a timeout has not dropped the work either.
-  if (result->status.code() == StatusCode::kDeadlineExceeded ||
-      etcd::errors::kTimedOut.matches(result->status)) {
-    return queue::Ending::kAbandoned;
-  }
-  return result->executed == rpc::Executed::kYes ? queue::Ending::kAnswered : queue::Ending::kOther;
-}
-
 }  // namespace
 
 Call::Held::Held(Call& call)

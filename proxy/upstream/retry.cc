@@ -45,6 +45,22 @@ RetryDecision decide_retry(rpc::CallResult result, const RetryFacts& facts) {
   return {std::move(result), may_hold, retry};
 }
 
+queue::Ending ending_of(const rpc::CallResult* result, bool complete) {
+  if (complete) return queue::Ending::kAnswered;
+  if (result == nullptr) return queue::Ending::kAbandoned;
+  // A quick refusal would pass for a short delay, although the member is overloaded.
+  if (result->executed == rpc::Executed::kNo ||
+      etcd::errors::kTooManyRequests.matches(result->status)) {
+    return queue::Ending::kOther;
+  }
+  // A member that reports a timeout has not dropped the work either.
+  if (result->status.code() == StatusCode::kDeadlineExceeded ||
+      etcd::errors::kTimedOut.matches(result->status)) {
+    return queue::Ending::kAbandoned;
+  }
+  return result->executed == rpc::Executed::kYes ? queue::Ending::kAnswered : queue::Ending::kOther;
+}
+
 bool should_retry_watch(std::string_view response, const RetryFacts& facts) {
   return may_try_token_elsewhere(facts) &&
          etcd::is_auth_error(etcd::parse_watch_response(response).cancel_reason);

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "common/rpc/client.h"
+#include "proxy/queue/ticket.h"
 
 namespace gatehouse::upstream {
 
@@ -39,5 +40,9 @@ RetryDecision decide_retry(rpc::CallResult result, const RetryFacts& facts);
 // A watch stream refuses a token in a response instead. Whether this first response of one calls for
 // Retry::kAtUsableMember.
 bool should_retry_watch(std::string_view response, const RetryFacts& facts);
+
+// What the end of an attempt tells the queue about the members' load.
+// `result` is null if the client has canceled the call. `complete`: the response has arrived.
+queue::Ending ending_of(const rpc::CallResult* result, bool complete);
 
 }  // namespace gatehouse::upstream

@@ -25,7 +25,13 @@ class PumpTest : public ::testing::Test,
                  public CommitSink,
                  public PumpHandler {
  protected:
-  void start(std::vector<raft::NodeId> voters) {
+  void start(const std::vector<raft::NodeId>& voters) {
+    create(voters);
+    pump_->start();
+    executor_.run_until_idle();
+  }
+
+  void create(const std::vector<raft::NodeId>& voters) {
     raft::Options options;
     options.id = kSelf;
     options.pre_vote = false;
@@ -37,10 +43,8 @@ class PumpTest : public ::testing::Test,
     auto core = raft::Core::create(std::move(options), std::move(restored));
     ASSERT_TRUE(core.ok()) << core.status().to_string();
     pump_ = std::make_unique<Pump>(
-        executor_, Pump::Options{.max_held_proposals = 3, .slow_read_indexes = {}},
-        std::move(*core), *this, *this, *this, progress_, *this, log::Logger());
-    pump_->start();
-    executor_.run_until_idle();
+        executor_, Pump::Options{.max_held_proposals = 3, .max_held_bytes = 1000}, std::move(*core),
+        *this, *this, *this, progress_, *this, log::Logger());
   }
 
   void become_leader_of_one() {
@@ -54,6 +58,13 @@ class PumpTest : public ::testing::Test,
   void on_soft_state(const raft::SoftState&, const raft::SoftState&) override {}
   void on_tick() override { ++ticks_; }
   void on_lost(size_t, uint64_t id) override { lost_up_to_ = id; }
+  void on_appended(const std::vector<raft::Entry>& entries) override {
+    appended_ += entries.size();
+  }
+  void on_log_truncated(uint64_t acknowledged) override {
+    order_.push_back("truncated " + std::to_string(acknowledged));
+  }
+  bool may_have_lost_entries() const override { return true; }
   void release_reads(size_t lane, uint64_t ticket) override {
     order_.push_back("read " + std::to_string(lane) + "/" + std::to_string(ticket));
   }
@@ -63,9 +74,11 @@ class PumpTest : public ::testing::Test,
     for (const raft::Entry& entry : batch.entries) line += " " + std::to_string(entry.index);
     if (batch.state) line += " state " + std::to_string(batch.state->term);
     if (batch.owner_has_peers) line += " aside";
+    for (const auto& snapshot : batch.snapshots)
+      line += " snapshot " + std::to_string(snapshot.index);
     order_.push_back(line);
-    unwritten_.push_back(sequence);
-    return false;  // later
+    if (!durable_at_once_) unwritten_.push_back(sequence);
+    return durable_at_once_;
   }
   void send(std::vector<raft::Message> messages) override {
     for (const raft::Message& message : messages) {
@@ -73,9 +86,9 @@ class PumpTest : public ::testing::Test,
       sent_.push_back(message);
     }
   }
-  void on_committed(std::shared_ptr<const raft::Snapshot>,
+  void on_committed(std::shared_ptr<const raft::Snapshot> snapshot,
                     std::vector<raft::Entry> entries) override {
-    std::string line = "apply";
+    std::string line = snapshot ? "install " + std::to_string(snapshot->index) : "apply";
     for (const raft::Entry& entry : entries) line += " " + std::to_string(entry.index);
     order_.push_back(line);
     if (!entries.empty()) to_apply_ = entries.back().index;
@@ -114,6 +127,19 @@ class PumpTest : public ::testing::Test,
     pump_->step(std::move(message));
     executor_.run_until_idle();
     finish_writes();
+  }
+  static raft::Message from_leader(raft::MessageType type) {
+    raft::Message message;
+    message.type = type;
+    message.from = kOther;
+    message.to = kSelf;
+    message.term = 2;
+    return message;
+  }
+  static raft::Message first_entry() {
+    raft::Message message = from_leader(raft::MessageType::kAppend);
+    message.entries = {{2, 1, raft::EntryType::kNormal, raft::Payload("a")}};
+    return message;
   }
   // Entry 1 of term 2 is a membership change, and entry 2 a write. Neither is committed.
   void store_membership_change() {
@@ -165,6 +191,8 @@ class PumpTest : public ::testing::Test,
   std::deque<uint64_t> unwritten_;
   uint64_t to_apply_ = 0;
   uint64_t ticks_ = 0;
+  size_t appended_ = 0;
+  bool durable_at_once_ = false;
   uint64_t lost_up_to_ = 0;
   std::unique_ptr<Pump> pump_;
 };
@@ -494,6 +522,161 @@ TEST_F(PumpTest, ALostLeaderIsTold) {
   executor_.advance(3000);
   EXPECT_EQ(progress_.leader, raft::kNoNode);
   EXPECT_GT(progress_.leader_lost_ms, 1000U);
+}
+
+TEST_F(PumpTest, IgnoresPeersUntilItHasStarted) {
+  create({kSelf, kOther, kSuccessor});
+  receive(raft::MessageType::kVote, kOther, 2);
+  EXPECT_EQ(pump_->core().hard_state().vote, raft::kNoNode);
+  EXPECT_EQ(order_, Lines{});
+}
+
+TEST_F(PumpTest, AcknowledgesNothingOnceItsLogIsKnownToBeTruncated) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->step(first_entry());
+  executor_.run_until_idle();
+  order_.clear();
+  pump_->submit({.proposals = {raft::Payload("b")}, .last_id = 1});
+  receive_commit(raft::MessageType::kHeartbeat, {.index = 9});
+  finish_writes();
+  receive_commit(raft::MessageType::kHeartbeat, {.index = 9});
+  receive(raft::MessageType::kVote, kSuccessor, 3);
+  EXPECT_EQ(order_, Lines{"truncated 9"});
+}
+
+TEST_F(PumpTest, NeverReturnsAfterAFork) {
+  start({kSelf, kOther, kSuccessor});
+  pump_->report_contradiction();
+  pump_->participate({});
+  receive(raft::MessageType::kVote, kOther, 2);
+  EXPECT_TRUE(progress_.forked);
+  EXPECT_EQ(order_, Lines{});
+}
+
+TEST_F(PumpTest, ASoleVoterLeadsAsSoonAsItIsReleased) {
+  create({kSelf});
+  pump_->participate({.alone = Participation::Alone::kHold});
+  pump_->start();
+  executor_.advance(5'000);
+  finish_writes();
+  EXPECT_FALSE(progress_.is_leader);
+  pump_->participate({});
+  executor_.run_until_idle();
+  finish_writes();
+  EXPECT_TRUE(progress_.is_leader);
+}
+
+TEST_F(PumpTest, ASnapshotIsInstalledAndAcknowledgedOnlyWhenTheLogRecordsIt) {
+  start({kSelf, kOther, kSuccessor});
+  raft::Snapshot snapshot{.index = 7, .term = 2};
+  snapshot.conf_state.add_voters(kOther);
+  snapshot.conf_state.add_learners(kSelf);
+  raft::Message message = from_leader(raft::MessageType::kSnapshot);
+  message.snapshot = std::make_shared<const raft::Snapshot>(snapshot);
+  pump_->step(std::move(message));
+  executor_.run_until_idle();
+  EXPECT_EQ(order_, Lines{"write state 2 aside snapshot 7"});
+  EXPECT_TRUE(progress_.is_learner);
+  order_.clear();
+  finish_writes();
+  EXPECT_EQ(order_, (Lines{"install 7", "send 2"}));
+}
+
+TEST_F(PumpTest, AsksForTheLastSharedEntryAgainUntilItHasCaughtUp) {
+  store_membership_change();
+  for (const bool published : {false, true}) {
+    progress_.published = published;
+    raft::Message later = from_leader(raft::MessageType::kAppend);
+    later.index = 5;
+    later.log_term = 2;
+    pump_->step(std::move(later));
+    executor_.run_until_idle();
+    finish_writes();
+    ASSERT_TRUE(sent_.back().reject);
+    EXPECT_EQ(sent_.back().reject_hint, published ? 2U : 1U);
+  }
+}
+
+TEST_F(PumpTest, AWriteThatIsDurableAtOnceIsAcknowledgedAtOnce) {
+  start({kSelf, kOther, kSuccessor});
+  durable_at_once_ = true;
+  pump_->step(first_entry());
+  executor_.run_until_idle();
+  EXPECT_EQ(order_, (Lines{"write 1 state 2 aside", "send 2"}));
+  EXPECT_EQ(appended_, 1U);
+}
+
+TEST_F(PumpTest, TheNextTickRecordsACommitIndex) {
+  become_leader_of_one();
+  executor_.advance(300);
+  EXPECT_EQ(order_, Lines{"write state 2"});
+}
+
+TEST_F(PumpTest, PublishesALaterTermOfTheSameLeader) {
+  start({kSelf, kOther, kSuccessor});
+  receive(raft::MessageType::kHeartbeat, kOther, 2);
+  receive(raft::MessageType::kHeartbeat, kOther, 4);
+  EXPECT_EQ(progress_.term, 4U);
+}
+
+TEST_F(PumpTest, AProposalToTheNewLeaderIsNotLostWithThoseBeforeIt) {
+  forward_proposal(7);
+  pump_->report_gone(kOther);
+  receive(raft::MessageType::kAppend, kSuccessor, 3);
+  pump_->submit({.proposals = {raft::Payload("b")}, .last_id = 8});
+  pump_->on_term_began(3);
+  EXPECT_EQ(lost_up_to_, 7U);
+}
+
+TEST_F(PumpTest, TheTargetOfATransferGivesItsOwnProposalsTime) {
+  forward_proposal(7);
+  receive(raft::MessageType::kTimeoutNow, kOther, 2);
+  receive(raft::MessageType::kVoteResponse, kOther, 3);
+  ASSERT_TRUE(progress_.is_leader);
+  pump_->on_term_began(3);
+  EXPECT_EQ(lost_up_to_, 0U);
+}
+
+TEST_F(PumpTest, HeldProposalsAreBoundedInBytesForEachWait) {
+  start({kSelf, kOther, kSuccessor});
+  const std::string large(1001, 'x');
+  for (const uint64_t term : {2, 3}) {
+    propose({large.c_str()});
+    propose({"dropped"});
+    EXPECT_EQ(pump_->held_proposals(), 1U);
+    receive(raft::MessageType::kHeartbeat, kOther, term);
+    EXPECT_EQ(pump_->held_proposals(), 0U);
+    pump_->report_gone(kOther);
+  }
+}
+
+TEST_F(PumpTest, AWaitingReadGoesToANewLeaderAtOnce) {
+  start({kSelf, kOther, kSuccessor});
+  receive(raft::MessageType::kHeartbeat, kOther, 2);
+  read(0, 1);
+  executor_.run_until_idle();
+  receive(raft::MessageType::kHeartbeat, kSuccessor, 3);
+  EXPECT_TRUE(std::ranges::any_of(sent_, [](const raft::Message& message) {
+    return message.type == raft::MessageType::kReadIndex && message.to == kSuccessor;
+  }));
+}
+
+TEST_F(PumpTest, AMembershipChangeWaitsUntilThePreviousOneIsApplied) {
+  become_leader_of_one();
+  raftpb::ConfChange change;
+  change.set_type(raftpb::ConfChangeAddLearnerNode);
+  change.set_node_id(kOther);
+  ASSERT_TRUE(pump_->propose_conf_change(change).ok());
+  executor_.run_until_idle();
+  pump_->on_durable(unwritten_.back());  // committed, not applied
+  executor_.run_until_idle();
+  ASSERT_TRUE(pump_->core().applying_conf_change());
+  change.set_node_id(kSuccessor);
+  ASSERT_TRUE(pump_->propose_conf_change(change).ok());
+  executor_.run_until_idle();
+  EXPECT_EQ(pump_->core().log().last_index(), 2U);
+  finish_writes();
+  EXPECT_EQ(pump_->core().log().at(3).type, raft::EntryType::kConfChange);
 }
 
 }  // namespace

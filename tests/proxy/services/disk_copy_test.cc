@@ -154,6 +154,23 @@ TEST_F(DiskCopy, OfAnotherClusterIsDropped) {
   EXPECT_EQ(proxy->read("/conf/k").response.header().cluster_id(), 78u);
 }
 
+TEST_F(DiskCopy, OfAnotherHistoryIsDropped) {
+  member.cluster_history.id = 5;
+  start();
+  rig.sim.advance(100);
+  stop();
+  ASSERT_EQ(on_disk()->history_id, 5U);
+  member_goes();
+  start();
+  until_state(State::kFromDisk);
+  member.cluster_history.id = 6;
+  member.authorize = [](const auto&, const auto&) { return unavailable("no list yet"); };
+  rig.hosts.at(kMember)->listen();
+  rig.sim.advance(10'000);
+  EXPECT_EQ(proxy->log.count("belongs to another history"), 1U);
+  EXPECT_FALSE(proxy->read("/conf/k").status.ok());
+}
+
 TEST_F(DiskCopy, GoesWhenTheClusterHasAuthentication) {
   start();
   rig.sim.advance(100);

@@ -15,6 +15,7 @@
 #include "common/rpc/server.h"
 #include "common/rpc/typed.h"
 #include "etcd/errors.h"
+#include "etcd/history.h"
 #include "etcd/range_proof.h"
 #include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
@@ -60,7 +61,10 @@ class FakeMember : public etcd::testing::FakeKeys {
           set_header(response.mutable_header());
           response.set_leader(has_leader_ ? 1 : 0);
           response.set_version(version);
-          return Status();
+          std::string field;
+          if (cluster_history.known()) etcd::append_status_history(field, cluster_history);
+          CHECK(response.MergeFromString(field));
+          return status_refusal;
         });
     server.add({"etcdserverpb.Watch", "Watch", rpc::MethodKind::kBidiStream},
                [this](rpc::ServerCall& call) { return std::make_unique<Stream>(call, *this); });
@@ -82,6 +86,13 @@ class FakeMember : public etcd::testing::FakeKeys {
       }
     }
   }
+  // `why` has the reason or the compacted revision.
+  void cancel_watchers(const etcdserverpb::WatchResponse& why) {
+    for (Stream* stream : streams_) stream->cancel_watchers(why);
+  }
+  void end_watch_streams(const Status& why) {
+    for (Stream* stream : std::set(streams_)) stream->end(why);
+  }
   void lose_leader() {
     has_leader_ = false;
     for (Stream* stream : std::set(streams_)) stream->end_if_leaderless();
@@ -98,6 +109,7 @@ class FakeMember : public etcd::testing::FakeKeys {
   uint64_t cluster_id = 77;
   uint64_t member_id = 1;
   uint64_t term = 2;
+  int64_t serializable_revision = 0;  // as a follower that lags; 0: the current one
   int64_t compacted = 0;  // only reads notice it
   std::string version = "3.7.1";
   bool denies = false;
@@ -106,6 +118,8 @@ class FakeMember : public etcd::testing::FakeKeys {
       [](const rpc::Metadata&, const mirror::KeyRange&) { return Status(); };
   rpc::Metadata watch_metadata;  // the initial metadata of new streams
   rpc::Metadata status_metadata;
+  Status status_refusal;
+  etcd::History cluster_history;
   int transactions = 0;
   int max_txn_ops = 128;
   bool ignores_progress = false;  // as etcd's gRPC proxy
@@ -152,8 +166,11 @@ class FakeMember : public etcd::testing::FakeKeys {
     void on_half_close() override {
       const Status allowed = member_.check(call_, request_);
       if (!allowed.ok()) return call_.finish(allowed);
+      const bool lags = request_.serializable() && member_.serializable_revision != 0;
+      if (lags) request_.set_revision(member_.serializable_revision);
       member_.answer(request_, response_,
                      rpc::find(call_.metadata(), etcd::kAskDigestKey).has_value());
+      if (lags) response_.mutable_header()->set_revision(request_.revision());
       const uint64_t delay_ms =
           member_.read_delay_ms + (request_.serializable() ? 0 : member_.linearizable_delay_ms);
       delay_ms == 0 ? respond() : timer_.arm(delay_ms);
@@ -295,9 +312,19 @@ class FakeMember : public etcd::testing::FakeKeys {
     }
 
     void end_if_leaderless() {
-      if (!member_.lacks_required_leader(call_)) return;
+      if (member_.lacks_required_leader(call_)) end(etcd::errors::kNoLeader.status());
+    }
+    void end(const Status& why) {
       on_cancel({});
-      call_.finish(etcd::errors::kNoLeader.status());
+      call_.finish(why);
+    }
+    void cancel_watchers(etcdserverpb::WatchResponse answer) {
+      member_.set_header(answer.mutable_header());
+      answer.set_canceled(true);
+      for (const auto& [id, watcher] : std::exchange(watchers, {})) {
+        answer.set_watch_id(id);
+        send(answer);
+      }
     }
     void notify_idle_watchers() {
       for (auto& [id, watcher] : watchers) {

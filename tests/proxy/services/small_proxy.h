@@ -20,12 +20,13 @@ inline const std::string kMember = "m1:1";
 
 struct SmallProxy {
   SmallProxy(rpc::testing::Rig& the_rig, const mirror::MirrorsOptions& options,
-             mirror::CopyDirectory* copies = nullptr)
+             mirror::CopyDirectory* copies = nullptr, upstream::Account* account = nullptr)
       : rig(the_rig),
         mirrors(options),
-        upstream(rig.sim, rig.entropy,
-                 [this](const std::string&) -> net::Dialer& { return *rig.dialer; },
-                 upstream_options(), log.logger(), upstream_metrics),
+        upstream(
+            rig.sim, rig.entropy,
+            [this](const std::string&) -> net::Dialer& { return *rig.dialer; },
+            upstream_options(account), log.logger(), upstream_metrics),
         keep_alives(upstream, {}, metrics),
         from_mirrors(mirrors, upstream, metrics, {}),
         target(server, rig.sim) {
@@ -53,8 +54,9 @@ struct SmallProxy {
     return answer.value_or(Answer{unavailable("no answer"), {}});
   }
 
-  static upstream::Options upstream_options() {
+  static upstream::Options upstream_options(upstream::Account* account = nullptr) {
     upstream::Options options;
+    options.account = account;
     options.endpoints = {kMember};
     options.connection_for = [](const std::string&) {
       rpc::SubchannelOptions connection;

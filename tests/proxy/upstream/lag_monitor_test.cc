@@ -83,6 +83,18 @@ TEST_F(ImpairedMember, IsNotTestedUntilItsStreamsHaveMissedSomething) {
   EXPECT_EQ(ended(streams), 1);
 }
 
+TEST_F(ImpairedMember, IsTestedWhenARenewalGetsNoAnswer) {
+  for (const std::string& member : kMembers) cluster.status_revisions[member] = 5;
+  cluster.rig.sim.advance(2500);
+  Recorder& renewals = streams[0];
+  cluster.begin(renewals, {.stream = true}, "/etcdserverpb.Lease/LeaseKeepAlive");
+  cluster.rig.sim.advance(5000);
+  EXPECT_TRUE(cluster.ranges.empty());
+  renewals.call->send("");
+  cluster.rig.sim.advance(2000);
+  EXPECT_FALSE(cluster.ranges.empty());
+}
+
 TEST_F(ImpairedMember, IsNotSoughtForeverWhenEveryResponseIsSlow) {
   uint64_t delay_ms = 250;
   for (const std::string& member : kMembers) delay(member, delay_ms += 40);

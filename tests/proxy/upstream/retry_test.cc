@@ -90,5 +90,32 @@ TEST(RetryWatch, OnlyIfEtcdMayHaveRefusedANewSimpleToken) {
   EXPECT_FALSE(retried("etcdserver: invalid auth token", {}));
 }
 
+TEST(EndingOf, OnlyAnAnswerOrAnAbandonedCallShowsTheLoad) {
+  using enum queue::Ending;
+  using rpc::Executed;
+  struct Case {
+    Status status;
+    Executed executed;
+    bool complete;
+    queue::Ending expected;
+  };
+  const Status late(StatusCode::kDeadlineExceeded, "late");
+  for (const Case& c : {
+           Case{Status(), Executed::kYes, false, kAnswered},
+           Case{etcd::errors::kCompacted.status(), Executed::kYes, false, kAnswered},
+           Case{late, Executed::kMaybe, true, kAnswered},
+           Case{late, Executed::kMaybe, false, kAbandoned},
+           Case{etcd::errors::kTimedOut.status(), Executed::kYes, false, kAbandoned},
+           Case{late, Executed::kNo, false, kOther},
+           Case{etcd::errors::kTooManyRequests.status(), Executed::kYes, false, kOther},
+           Case{unavailable("reset"), Executed::kMaybe, false, kOther},
+       }) {
+    const rpc::CallResult result{c.status, {}, c.executed};
+    EXPECT_EQ(ending_of(&result, c.complete), c.expected) << c.status.to_string();
+  }
+  EXPECT_EQ(ending_of(nullptr, /*complete=*/false), kAbandoned);
+  EXPECT_EQ(ending_of(nullptr, /*complete=*/true), kAnswered);
+}
+
 }  // namespace
 }  // namespace gatehouse::upstream
