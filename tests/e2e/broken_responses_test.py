@@ -58,8 +58,8 @@ class BrokenCase(AuthCase):
                 client.put(prefix + key, value)
         return members
 
-    def proxies(self, members):
-        return [self.proxy([member.endpoint for member in members], *flags) for name, flags in PROXIES.items() if name != "mirror"]
+    def proxies(self, members, *more):
+        return [self.proxy([member.endpoint for member in members], *flags, *more) for name, flags in PROXIES.items() if name != "mirror"]
 
     def rest_list(self, port, headers=None):
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout=support.CALL_TIMEOUT_S)
@@ -126,7 +126,7 @@ class Relayed(BrokenCase):
 
     def test_a_range_stays_truncated_if_no_member_is_left(self):
         members = self.members()
-        calls = [(proxy, Download(self, proxy)) for proxy in self.proxies(members)]
+        calls = [(proxy, Download(self, proxy)) for proxy in self.proxies(members, "--outage-wait=2s")]
         responses = [self.rest_list(proxy.port) for proxy, _ in (calls[0], calls[-1])]
         members[0].kill()
         for _, download in calls:
