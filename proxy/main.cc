@@ -16,10 +16,10 @@
 #include "common/env/thread_support.h"
 #include "common/log/log.h"
 #include "common/log/nonblocking.h"
-#include "proxy/dry_run.h"
 #include "proxy/layer4/gateway.h"
 #include "proxy/options/options.h"
 #include "proxy/proxy.h"
+#include "proxy/templates_once.h"
 #include "proxy/upgrade/control.h"
 #include "proxy/upgrade/predecessor.h"
 
@@ -94,6 +94,7 @@ int main(int argc, char** argv) {
   const proxy::ParsedOptions parsed = parse();
   if (const auto* options = std::get_if<proxy::Options>(&parsed)) {
     if (!options->dry_run_template.empty()) return proxy::dry_run_templates(*options);
+    if (!options->render_template.empty()) return proxy::render_templates(*options);
   }
   return serve(parsed, "starting gatehouse-proxy", inheritance,
                [&](const proxy::Options& options, const log::Logger& logger) {

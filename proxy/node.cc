@@ -155,6 +155,7 @@ void Node::create_agent() {
   loop::EventLoop& first = (*threads_)[0];
   agent::AgentOptions options = agent_options(options_);
   options.kept = &routers_->first().kept_host();
+  options.failing_files = &process_.failing_files;
   options.member_tls = routes_.back()->member_tls.get();
   agent_ = std::make_unique<agent::Agent>(first, routers_->first().members(routes_.size() - 1),
                                           std::move(options), process_.registry, *process_.catalog,

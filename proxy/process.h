@@ -16,6 +16,7 @@
 #include "etcd/transcode/transcoder.h"
 #include "etcd/usage/audit_log.h"
 #include "proxy/agent/declarations/catalog.h"
+#include "proxy/agent/templates/failing_files.h"
 #include "proxy/debug_pages.h"
 #include "proxy/limits/client_limits.h"
 
@@ -37,6 +38,7 @@ struct Process {
   std::optional<limits::ClientLimits> client_limits;  // where there are any
   std::optional<agent::Catalog> catalog;              // there before the first request
   agent::Agent* agent = nullptr;                      // likewise, unless there are no endpoints
+  templates::FailingFiles failing_files;
   env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;

@@ -14,6 +14,7 @@
 #include "common/metrics/limits.h"
 #include "common/rpc/memory_budget.h"
 #include "proxy/node.h"
+#include "proxy/options/data_directory.h"
 #include "proxy/reload.h"
 #include "proxy/settings.h"
 
@@ -23,6 +24,9 @@ constexpr uint64_t kDayUs = uint64_t{24} * 60 * 60 * 1'000'000;
 
 Status run(Options options, const std::function<ParsedOptions()>& parse,
            upgrade::Inheritance& inheritance, const log::Logger& logger) {
+  if (!options.data_dir_given) {
+    GATEHOUSE_RETURN_IF_ERROR(adopt_former_data_directory("default.proxy", options.data_dir));
+  }
   client_memory::configure(
       client_memory::bounds_for(env::available_memory_bytes(), options.response_memory_bytes));
   loop::EventLoop loop;

@@ -90,10 +90,13 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
   }
 }
 
-// Anyone may read these, so they name only configured prefixes, as the metrics do. DNS reports on
-// its own mirror.
-std::vector<std::string> mirror_problems(const Shared& shared) {
+// Anyone may read these, so they name only configured prefixes and files, as the metrics do. DNS
+// reports on its own mirror.
+std::vector<std::string> other_problems(const Shared& shared) {
   std::vector<std::string> problems;
+  for (const std::string& file : shared.process.failing_files.all()) {
+    if (shared.name.empty()) problems.push_back("file " + file + " is not current");
+  }
   const auto list = shared.mirrors.list();
   for (const auto& each : *list) {
     if (each->automatic() || shared.mirrors.serves_dns(*each)) continue;
@@ -167,7 +170,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                    }),
       admin_{upstream_, http_dialer_, shared.process.shutting_down,
              [&shared] { return dns::access_problem(shared.mirrors); },
-             [&shared] { return mirror_problems(shared); }} {
+             [&shared] { return other_problems(shared); }} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);

@@ -23,6 +23,8 @@ ProxyProblems parse_proxy_problems(std::string_view body) {
       problems.members.push_back(std::move(line));
     } else if (line.starts_with("mirror ")) {
       problems.mirrors.push_back(std::move(line));
+    } else if (line.starts_with("file ")) {
+      problems.files.push_back(std::move(line));
     } else if (line.starts_with("the members refuse")) {
       problems.user = std::move(line);
     } else if (line.starts_with("DNS ")) {

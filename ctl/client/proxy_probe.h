@@ -22,6 +22,7 @@ inline constexpr char kVerboseReadinessPath[] = "/readyz?verbose";
 struct ProxyProblems {
   std::vector<std::string> members;  // "member ENDPOINT: cause"
   std::vector<std::string> mirrors;  // "mirror PREFIX: cause"
+  std::vector<std::string> files;    // "file DESTINATION is not current"
   std::string user;                  // why the members refuse the proxy's --user
   std::string dns;                   // why its DNS queries fail
 

@@ -76,7 +76,7 @@ Command service_commands() {
                  "none"},
                 {"check-address", kString, "", "address to check (default: --address)"},
                 {"check-port", kString, "", "port to check (default: --port)"},
-                {"check-status", kString, "", "HTTP statuses that pass (default 200-399)"},
+                {"check-status", kString, "", "HTTP statuses that pass (default 200-299)"},
                 {"check-header", kStrings, "", "request header of the check, as NAME:VALUE"},
                 {"check-tls", kBool, "", "use TLS for a tcp or grpc check"},
                 {"check-ca-file", kString, "", "absolute path of the CA bundle for a TLS check"},

@@ -235,6 +235,10 @@ class Diagnosis {
         note("proxy", proxy.endpoint + " does not serve " + mirror,
              "give the proxy a --user who may read the whole prefix, or remove it from --mirror");
       }
+      for (const std::string& file : proxy.problems.files) {
+        problem("proxy", proxy.endpoint + ": " + file,
+                "see /debug/templates or the proxy's log for the step that fails");
+      }
       if (!proxy.problems.user.empty()) {
         problem("proxy", proxy.endpoint + ": " + proxy.problems.user,
                 "correct the proxy's --user and its password, or create that user");

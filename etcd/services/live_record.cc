@@ -84,12 +84,17 @@ Status read_live_record(std::string_view value, LiveRecord& record) {
                             std::to_string(LiveRecord::kMaxBytes / 1024) + " KiB");
   }
   Status invalid;
+  int usual_fields = 0;
+  bool has_addr = false;
   Status parsed =
       JsonValue::visit_object(value, [&](std::string_view name, const JsonValue& field) {
         if (field.is_null()) return;
+        if (name == "priority" || name == "weight" || name == "ttl") ++usual_fields;
+        if (name == "Addr") has_addr = true;
         const Status status = read_record_field(ascii::lower(name), field, record);
         if (invalid.ok() && !status.ok()) invalid = status;
       });
+  record.in_proxys_form = usual_fields == 3 && has_addr == (record.port != 0);
   if (record.tags.size() > LiveRecord::kMaxTags) {
     parsed = invalid_argument("the record has more than " + std::to_string(LiveRecord::kMaxTags) +
                               " tags");

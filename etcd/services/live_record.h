@@ -39,6 +39,8 @@ struct LiveRecord {
   std::map<std::string, std::string> meta;
   std::string owner;    // see records.h
   uint32_t keep_s = 0;  // see proxy/kept/kept_instances.h
+  // It has every field that a proxy always writes: priority, weight, ttl and, with a port, "Addr".
+  bool in_proxys_form = false;
 };
 
 // If a field is invalid, the error names it and `record` has the other fields. If the value is not a

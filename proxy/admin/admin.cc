@@ -100,7 +100,7 @@ std::string warning_lines(const Context& context) {
   if (const std::string dns = context.dns_problem(); !dns.empty()) {
     problems.push_back("DNS queries fail: " + dns);
   }
-  for (std::string& problem : context.mirror_problems()) problems.push_back(std::move(problem));
+  for (std::string& problem : context.other_problems()) problems.push_back(std::move(problem));
   for (const std::string& problem : problems) {
     lines.append("[!]").append(on_one_line(problem)).append("\n");
   }

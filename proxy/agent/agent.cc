@@ -14,10 +14,6 @@ constexpr uint64_t kDialTimeoutMs = uint64_t{2} * 3600 * 1000;
 
 constexpr uint64_t kTickMs = 1000;
 
-bool is_loopback(const std::string& address) {
-  return address.starts_with("127.") || address == "::1";
-}
-
 // 0 if nothing expires.
 int64_t first_expiry(const tls::ReloadingContext& context) {
   double first_s = INFINITY;
@@ -61,7 +57,7 @@ void Agent::declare(const Declared& declared) {
   if (address_.empty() && !host_address_ &&
       (registers_ || !declared.templates.empty() || options_.services.has_files)) {
     host_address_.emplace(
-        loop_, [this] { return upstream_.endpoints(); },
+        loop_, members_, [this] { return upstream_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
   if (registers_ && !tick_timer_.armed()) tick();
@@ -74,7 +70,7 @@ void Agent::declare(const Declared& declared) {
         templates::Templates::Options{options_.key_namespace, options_.services.prefix,
                                       options_.services.domain, options_.services.host_name,
                                       address_, options_.kept},
-        registry_);
+        registry_, *options_.failing_files);
   }
   if (templates_) templates_->declare(declared.templates);
 }

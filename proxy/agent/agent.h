@@ -40,6 +40,7 @@ struct AgentOptions {
   std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
   const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
   kept::Host* kept = nullptr;                                   // likewise
+  templates::FailingFiles* failing_files = nullptr;             // likewise; required
 };
 
 class Agent {

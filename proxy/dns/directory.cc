@@ -5,17 +5,10 @@
 
 #include "common/base/check.h"
 #include "common/base/prefix.h"
-#include "common/codec/proto_fields.h"
-#include "etcd/fields.h"
 
 namespace gatehouse::dns {
 
 namespace {
-
-int64_t lease_of(const mirror::Entry& entry) {
-  codec::ProtoFields fields(entry.after_value());
-  return fields.next() && fields.number() == etcd::fields::KeyValue::kLease ? fields.int64() : 0;
-}
 
 // The parts of a path between slashes. One at its end is none: "/local/cluster/" is the zone's own.
 std::vector<std::string_view> parts_of(std::string_view path) {
@@ -103,10 +96,15 @@ struct Directory::Scope {
   std::string end;
   size_t size = 0;                      // keys in the range
   std::vector<std::string> pattern;     // the labels from the first wildcard on
+  size_t labels = SIZE_MAX - 1;         // of the name, once it is known to exist
   bool direct = false;                  // at most one label may follow the pattern
   const mirror::Tree* group = nullptr;  // services of other groups do not count
 
   etcd::KeyRange range() const { return {key, end}; }
+  // Whether the key, without the prefix, is that of an instance of a longer name.
+  bool is_nested(std::string_view path) const {
+    return static_cast<size_t>(std::ranges::count(path, '/')) > labels + 1;
+  }
   bool admits(std::string_view candidate) const {
     if (pattern.empty()) return true;
     const std::string_view path = candidate.substr(key.size() - 1);
@@ -142,6 +140,7 @@ Services Directory::find(const Name& name, const Selection& selection) {
     scope.size = index_.keys().count(scope.range());
   }
   if (scope.size == 0 || (wild && first(scope, {&index_.keys()}) == nullptr)) return {};
+  scope.labels = labels.size();
   scope.group = common_group(scope);
   scope.direct = selection.direct;
 
@@ -191,6 +190,10 @@ void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, En
     if (!spend(steps_left_)) return false;
     const std::string_view key = entry.key();
     if (!scope.admits(key)) return true;
+    if (scope.is_nested(key.substr(index_.zones().prefix.size())) &&
+        index_.of_kind(Index::kUnregistered).find(key) == nullptr) {
+      return true;
+    }
     for (size_t i = 1; i < sized.size() && sized[i].first < scope.size; ++i) {
       if (!spend(steps_left_) || sized[i].second->find(key) == nullptr) return true;
     }

@@ -4,8 +4,9 @@
 //   /skydns/local/cluster/db/x1   {"host":"10.0.0.1","port":8080}   x1.db.cluster.local
 //   /skydns/local/cluster/db/x2   {"host":"10.0.0.2","port":8080}   x2.db.cluster.local
 //
-// A name stands for all services below it: db.cluster.local for both. With none below it has that
-// of its own key. "*" or "any" is any label: *.cluster.local, db.*.local. If the services nearest
+// A name stands for all services below it: db.cluster.local for both. An instance that a proxy has
+// registered belongs only to its own service, so db does not include those of admin.db. With no key
+// below it, a name has that of its own key. "*" or "any" is any label: *.cluster.local, db.*.local. If the services nearest
 // to the name have a "group", one and the same, then those of other groups do not count.
 //
 // Thread: any; one question at a time.

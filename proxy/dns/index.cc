@@ -3,6 +3,9 @@
 #include <algorithm>
 
 #include "common/base/prefix.h"
+#include "common/base/text_list.h"
+#include "common/codec/proto_fields.h"
+#include "etcd/fields.h"
 #include "proxy/mirror/store.h"
 
 namespace gatehouse::dns {
@@ -21,6 +24,11 @@ void set_member(Index::Lists<Property>& lists, const Property& property, const m
 }
 
 }  // namespace
+
+int64_t lease_of(const mirror::Entry& entry) {
+  codec::ProtoFields fields(entry.after_value());
+  return fields.next() && fields.number() == etcd::fields::KeyValue::kLease ? fields.int64() : 0;
+}
 
 std::string Index::address_prefix(std::string_view address) {
   return std::string(1, static_cast<char>(address.size())).append(address);
@@ -48,6 +56,19 @@ void Index::set_vicinity(Vicinity vicinity) {
   vicinity_ = std::move(vicinity);
 }
 
+void Index::warn_if_outside_zones(std::string_view key) const {
+  Name service;
+  const std::string_view path = key.substr(0, key.rfind('/')).substr(zones_.prefix.size());
+  for (const std::string_view label : split_at(path, '/')) {
+    if (!label.empty() && !service.prepend(label)) return;
+  }
+  if (zones_.around(service) != nullptr) return;
+  LOG_WARN_LIMITED(logger_,
+                   "a registered service is outside --dns-zones, and does not resolve here",
+                   {"service", service.text()},
+                   {"advice", "add its zone, or correct --services-domain on its host"});
+}
+
 void Index::set_listed(const mirror::Entry& entry, bool listed) {
   const Result<Service> service = parse_service(entry.value());
   if (!service.ok()) {
@@ -58,6 +79,9 @@ void Index::set_listed(const mirror::Entry& entry, bool listed) {
   }
   const std::string& address = service->address;
   const bool internal = service->name && zones_.around(*service->name) != nullptr;
+  // A kept instance has no lease.
+  const bool registered = service->in_proxys_form && (lease_of(entry) != 0 || service->keep_s != 0);
+  if (registered && listed) warn_if_outside_zones(entry.key());
   const std::pair<Kind, bool> kinds[] = {
       {kHost, service->has_host()},
       {kAddress, !address.empty()},
@@ -68,6 +92,7 @@ void Index::set_listed(const mirror::Entry& entry, bool listed) {
       {kText, !service->text.empty()},
       {kMail, service->mail && service->has_host()},
       {kGrouped, !service->group.empty()},
+      {kUnregistered, !registered},
   };
   for (const auto& [kind, applies] : kinds) {
     if (applies) set_member(kinds_[kind], entry, listed);

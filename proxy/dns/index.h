@@ -22,6 +22,9 @@
 
 namespace gatehouse::dns {
 
+// 0: none.
+int64_t lease_of(const mirror::Entry& entry);
+
 class Index {
  public:
   enum Kind : uint8_t {
@@ -34,6 +37,7 @@ class Index {
     kText,
     kMail,
     kGrouped,
+    kUnregistered,   // no proxy has registered it
     kUnindexedTags,  // it has a tag for which there was no room in tags()
     kKinds,
   };
@@ -73,6 +77,7 @@ class Index {
   static std::string address_prefix(std::string_view address);
 
  private:
+  void warn_if_outside_zones(std::string_view key) const;
   void set_listed(const mirror::Entry& entry, bool listed);
 
   const Zones& zones_;

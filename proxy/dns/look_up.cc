@@ -46,11 +46,6 @@ std::optional<Name> behind_near_label(const Name& name) {
 
 bool is_protocol(std::string_view label) { return fold(label) == "_tcp" || fold(label) == "_udp"; }
 
-// Whether it is an instance of a longer name, such as admin.db, than one of so many labels.
-bool is_nested(const Found& found, size_t labels) {
-  return static_cast<size_t>(std::count(found.key.begin(), found.key.end(), '/')) > labels + 1;
-}
-
 uint16_t priority_of(const Record& record) {
   const bool has_one = record.type == Type::kSrv || record.type == Type::kMx;
   return has_one ? codec::load_big_endian<uint16_t>(record.data.data()) : uint16_t{0};
@@ -80,7 +75,6 @@ class LookUp {
     const std::optional<Name> near = behind_near_label(owner);
     const Selection selection{.type = question.type, .near = near.has_value()};
     Services services = directory_.find(near ? *near : owner, selection);
-    warn_of_nested_services(near ? *near : owner, services.all);
     if (!services.exists) services = find_by_service_name(near ? *near : owner, selection);
     if (!services.exists) services = find_by_tags(near ? *near : owner, selection);
     if (!services.exists) services = find_by_address(question);
@@ -152,26 +146,6 @@ class LookUp {
     Services services = directory_.find(*service, selection);
     if (!services.exists) services = find_by_service_name(*service, std::move(selection));
     return services;
-  }
-
-  // Keys written by hand may be nested on purpose. Registered services have leases.
-  void warn_of_nested_services(const Name& name, const std::vector<Found>& all) const {
-    if (all.size() < 2) return;
-    const size_t labels = name.labels().size();
-    const Found* nested = nullptr;
-    bool direct = false;
-    for (const Found& each : all) {
-      if (each.lease == 0) continue;
-      if (is_nested(each, labels)) {
-        nested = &each;
-      } else {
-        direct = true;
-      }
-    }
-    if (!direct || nested == nullptr) return;
-    LOG_WARN_LIMITED(logger_, "a DNS name also covers the instances of a longer service name",
-                     {"name", name.text()}, {"key", nested->key},
-                     {"advice", "rename one of the services, or query _SERVICE._tcp"});
   }
 
   Services find_by_address(const Question& question) {

@@ -11,7 +11,10 @@ namespace gatehouse::proxy {
 agent::Sources service_sources(const Options& options) {
   char host_name[HOST_NAME_MAX + 1] = {};
   gethostname(host_name, HOST_NAME_MAX);
-  return {options.config_file, options.services_dir, host_name};
+  return {.config_file = options.config_file,
+          .directory = options.services_dir,
+          .host_name = host_name,
+          .domain = options.services_domain};
 }
 
 std::string canonical_host(std::string_view host) {

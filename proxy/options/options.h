@@ -119,7 +119,8 @@ struct Options : Destination {
   std::optional<tls::ServerOptions> client_tls;
   bool auto_tls = false;
   uint32_t self_signed_cert_validity_years = 1;
-  std::string data_dir = "default.proxy";
+  std::string data_dir;
+  bool data_dir_given = false;
 
   // -- requests with a destination of their own: in what they do not say it is as above
   struct Route : Destination {
@@ -135,6 +136,7 @@ struct Options : Destination {
 
   // -- the services of this host (local_services/declaration.h), which config_file may have, too
   std::string dry_run_template;                   // a path or "all"; "": serve
+  std::string render_template;                    // likewise
   std::string services_dir;                       // "": none
   std::string services_domain = "cluster.local";  // of their names
   std::string services_address;                   // "": that by which the members are reached

@@ -187,8 +187,10 @@ OptionList client_tls() {
        .group = group,
        .help = "validity of generated self-signed certificates, in years",
        .validate = within<1, 100>},
-      {"data-dir", Type::kString, "default.proxy", group,
-       "directory for the --auto-tls certificate and for services added or drained at run time"},
+      {"data-dir", Type::kString, "", group,
+       "directory for the --auto-tls certificate and for services added or drained at run time; "
+       "by default, gatehouse-proxy/PORT below $XDG_STATE_HOME, ~/.local/state or, for root, "
+       "/var/lib"},
       {"listen-cipher-suites", Type::kList, "", group,
        "comma-separated TLS 1.2 cipher suites, by IANA name"},
       {.name = "tls-min-version",
@@ -386,6 +388,12 @@ OptionList services() {
        .group = group,
        .help = "print the result of the template with this source or destination, or of \"all\", "
                "and exit; no file is written and no command is run",
+       .environment = std::string(config::kNoEnvironment),
+       .key = std::string(config::kNoKey)},
+      {.name = "render-template",
+       .group = group,
+       .help = "write the file of the template with this source or destination, or of \"all\", and "
+               "exit; checks are run, but reload commands are not",
        .environment = std::string(config::kNoEnvironment),
        .key = std::string(config::kNoKey)},
       {.name = "services-domain",

@@ -5,6 +5,7 @@
 #include "common/base/version.h"
 #include "common/otlp/options.h"
 #include "proxy/agent/declarations/declaration.h"
+#include "proxy/options/data_directory.h"
 #include "proxy/options/table.h"
 #include "proxy/options/translator.h"
 
@@ -50,7 +51,6 @@ void Translator::client_tls() {
   // As in etcd, files win over a certificate made up.
   options_.auto_tls = settings_.boolean("auto-tls") && !has_files;
   options_.self_signed_cert_validity_years = settings_.uint32("self-signed-cert-validity");
-  options_.data_dir = settings_.string("data-dir");
 
   tls::ServerOptions tls;
   tls.cert_file = settings_.string("cert-file");
@@ -131,6 +131,11 @@ void Translator::listening() {
   add_listeners("--listen-addr", addresses, options_.listen_addresses, mistakes_);
   options_.listen_addr = config::value_text(config::Type::kList, config::Value(addresses));
   options_.listen_addr_given = settings_.is_set("listen-addr");
+  options_.data_dir = settings_.string("data-dir");
+  options_.data_dir_given = !options_.data_dir.empty();
+  if (!options_.data_dir_given && !options_.listen_addresses.empty()) {
+    options_.data_dir = default_data_directory(options_.listen_addresses.front());
+  }
 
   if (const std::string& text = settings_.string("metrics-addr"); !text.empty()) {
     Result<net::Address> address = listener("--metrics-addr", text);
@@ -208,6 +213,16 @@ void Translator::names() {
 
 void Translator::services() {
   options_.dry_run_template = settings_.string("dry-run-template");
+  options_.render_template = settings_.string("render-template");
+  if (!options_.dry_run_template.empty() && !options_.render_template.empty()) {
+    wrong("render-template", "set either --render-template or --dry-run-template, not both");
+  }
+  // The program would serve instead, and the script that has started it would wait for ever.
+  for (const char* name : {"dry-run-template", "render-template"}) {
+    if (settings_.is_set(name) && settings_.string(name).empty()) {
+      wrong(name, called(name) + " needs the source or destination of a template, or \"all\"");
+    }
+  }
   options_.services_dir = settings_.string("services-dir");
   options_.services_domain = settings_.string("services-domain");
   if (options_.services_domain.empty()) {

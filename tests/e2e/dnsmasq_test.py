@@ -41,9 +41,9 @@ class Dnsmasq(AgentCase):
                     {"name": "web", "instance": "a", "address": "10.0.0.1", "tags": ["eu"]},
                     {"name": "web", "instance": "b", "address": "10.0.0.2"}]
         proxy = self.agent([{**each, "check": "none"} for each in services], "--dns-addr=127.0.0.1:1053", "--dns-zones=cluster.local")
-        wait_for(lambda: dig("+norecurse", "db.cluster.local") == ["db.example.test."] and len(dig("web.cluster.local")) == 3,
-                 "the records")
-        self.assert_logs(proxy, "also covers the instances of a longer service name")
+        wait_for(lambda: dig("+norecurse", "db.cluster.local") == ["db.example.test."] and dig("admin.web.cluster.local")
+                 and len(dig("web.cluster.local")) >= 2, "the records")
+        self.assertEqual(addresses("web.cluster.local"), {"10.0.0.1", "10.0.0.2"})
 
         self.assertEqual(addresses("db.cluster.local"), {"192.0.2.1", "2001:db8::1"})
         self.assertEqual(addresses("eu._tag.web.cluster.local"), {"10.0.0.1"})

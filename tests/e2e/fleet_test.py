@@ -155,7 +155,7 @@ class Fleet(FleetCase):
             self.expect(dead="healthy", drained="drained", kept="healthy")
         self.expect(drained="drained", kept="failing")
         time.sleep(1.5)
-        self.assertEqual(len(list(proxy.directory.glob("default.proxy/services/*.yaml"))), 2)
+        self.assertEqual(len(list(proxy.directory.glob("gatehouse-proxy/*/services/*.yaml"))), 2)
 
 
 class Quiet(FleetCase):

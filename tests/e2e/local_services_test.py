@@ -259,7 +259,7 @@ class LocalServices(Case):
         self.assertEqual(service(proxy, "remove", "web", "--instance=a"), (0, "Service a.web removed"))
         self.assertEqual(service(proxy, "remove", "web"), (0, "Service b.web removed"))
         wait_for(lambda: not self.has("web"), "the service to be gone")
-        self.assertEqual(list((proxy.directory / "default.proxy/services").iterdir()), [])
+        self.assertEqual(list((proxy.directory / f"gatehouse-proxy/{proxy.port}/services").iterdir()), [])
 
     def test_the_api_is_for_programs_of_this_host(self) -> None:
         proxy = self.host_proxy()

@@ -131,7 +131,7 @@ class Drains(HostCase):
             self.assertEqual(self.service(proxy, "drain", name)[0], 0)
         proxy.stop()
         # The files as a host named "former" leaves them.
-        saved = proxy.directory / "default.proxy/services"
+        saved = proxy.directory / f"gatehouse-proxy/{proxy.port}/services"
         (saved / f"{(saved / 'default-instance').read_text()}.web.drained").rename(saved / "former.web.drained")
         (saved / "default-instance").write_text("former")
         proxy.start()

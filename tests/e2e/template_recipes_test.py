@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import re
+import socket
 import ssl
 import subprocess
 import unittest
@@ -77,6 +78,44 @@ class Recipes(AgentCase):
         self.register("b")
         wait_for(lambda: self.answer() == "b", "the second server")
 
+    def register_a_dead_host(self):
+        """A listener whose backlog is full answers no connection, like a host that is switched off."""
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0))
+        self.enterContext(socket.create_connection(listener.getsockname()))
+        self.backends["dead"] = listener.getsockname()[1]
+        for name in ("a", "b", "dead"):
+            self.register(name)
+
+    def check_that_no_request_fails(self):
+        wait_for(self.answer, "the first answer")
+        for _ in range(9):
+            status = cluster.command("curl", "-sf", "--max-time", "2", f"http://127.0.0.1:{self.port}/")[0]
+            self.assertEqual(status, 0)
+
+    def test_nginx_with_a_dead_host(self):
+        self.register_a_dead_host()
+        source, declaration = self.blocks("An nginx fragment")
+        self.write("web.mustache", source)
+        self.proxy([self.member], f"--config-file={self.write('proxy.yaml', declaration)}")
+        self.check_that_no_request_fails()
+
+    def test_haproxy_with_a_dead_host(self):
+        self.register_a_dead_host()
+        source = self.write("in", self.blocks("An HAProxy configuration")[1].replace(":8000", f"127.0.0.1:{self.port}"))
+        config = self.config(templates=[{"source": str(source), "destination": str(self.home / "out"), "services": ["web"]}])
+        self.start_haproxy("global\n maxconn 100\n" + cluster.command(support.PROXY, f"--endpoints={self.member}", "--dry-run-template=all", config)[1])
+        self.check_that_no_request_fails()
+
+    def test_a_file_for_each_directory_and_rendering_once(self):
+        commands, source = self.blocks("Subdirectories")[:2]
+        subprocess.run(["sh", "-ec", commands], check=True, capture_output=True)
+        output = self.home / "out"
+        config = self.config(templates=[{"source": str(self.write("in", source)), "destination": str(output), "keys": "/sites/"}])
+        self.assertIn("--render-template all", self.blocks("Render once")[0])
+        self.assertEqual(cluster.command(support.PROXY, f"--endpoints={self.member}", "--render-template", "all", config)[0], 0)
+        self.assertEqual(re.findall(r"server_name (.*);\n  root (.*);", output.read_text()),
+                         [("blog.example.com", "/srv/blog"), ("shop.example.com", "/srv/shop")])
+
     def test_a_certificate_and_its_key(self):
         def shell(script):
             subprocess.run(["sh", "-ec", script], cwd=self.home, check=True, capture_output=True)
@@ -105,9 +144,12 @@ class Recipes(AgentCase):
         wait_for(lambda: served() == second, "the second certificate")
         self.assertEqual((self.home / "rendered/site.key").stat().st_mode & 0o777, 0o600)
 
-    def check_haproxy_split(self, config):
+    def start_haproxy(self, config):
         libraries = ":".join(map(str, HAPROXY.parents[1].glob("lib/*-linux-*")))
         self.daemon("env", f"LD_LIBRARY_PATH={libraries}", HAPROXY, "-db", "-f", self.write("haproxy.cfg", config), name="haproxy")
+
+    def check_haproxy_split(self, config):
+        self.start_haproxy(config)
         seen = set()
         wait_for(lambda: seen.update(self.answer() for _ in range(20)) or seen >= set("abc"), "all servers")
         counts = collections.Counter(self.answer() for _ in range(410))

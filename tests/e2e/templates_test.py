@@ -37,10 +37,45 @@ class Templates(AgentCase):
         self.assertEqual(self.dry_run(config, "--namespace=/ns", which=self.out)[:2], (0, "admin.db:c web:a 13"))
         self.assertEqual((os.listdir(self.out.parent), marker.exists()), (["in"], False))
         self.assertIn(f"use one of: all, {self.out}", self.dry_run(config, which="/absent")[2])
-        for strict, expected in ((False, (0, "3")), (True, (1, ""))):
-            code, out, err = self.dry_run(self.template("{{key.y}}{{key.z}}", keys="/ns/site,1", strict=strict))
-            self.assertEqual((code, out), expected)
-            self.assertIn("{{key.z}} names no key", err)
+        code, out, err = self.dry_run(self.template("{{key.y}}{{key.z}}", keys="/ns/site,1"))
+        self.assertEqual((code, out), (1, ""))
+        self.assertIn("{{key.z}} names no key", err)
+        code, out, err = self.dry_run(self.template("x", services=["wbe"]))
+        self.assertEqual((code, out), (0, "x"))
+        self.assertIn("the service wbe has no records", err)
+
+    @as_root
+    def test_rendering_once(self):
+        def once(config, endpoint=self.member):
+            code, _, err = cluster.command(support.PROXY, f"--endpoints={endpoint}", "--render-template=all", config)
+            return code, err
+
+        marker = self.scratch() / "reloaded"
+        config = self.template("{{key.a}}", keys="/c/", wait="1m", check=["grep", "-q", "good", "{}"], reload=["touch", str(marker)])
+        for value, expected, message in ((None, 1, "names no key"), ("good", 0, ""), ("bad", 1, "check: ")):
+            if value:
+                support.put(self.member_port, "/c/a", value)
+            code, err = once(config)
+            self.assertEqual(code, expected, err)
+            self.assertIn(message, err)
+            self.assertEqual(self.out.exists() and self.out.read_text(), bool(value) and "good")
+        self.assertFalse(marker.exists())
+        self.assertEqual(once(config, f"127.0.0.1:{cluster.free_port()}")[0], os.EX_TEMPFAIL)
+
+    @as_root
+    def test_a_deleted_key_leaves_the_file_and_is_a_problem_everywhere(self):
+        self.admin("put /c/pw secret")
+        proxy = self.proxy([self.member], self.template("requirepass {{key.pw}}", keys="/c/"))
+        wait_for(self.out.exists, "the file")
+        self.admin("del /c/pw")
+        problem = f"file {self.out} is not current"
+        wait_for(lambda: problem in cluster.http_get(proxy.port, "/readyz?verbose")[1].decode(), "the problem")
+        self.assertEqual(self.out.read_text(), "requirepass secret")
+        code, out, _ = cluster.command(GATEHOUSECTL, f"--endpoints={proxy.endpoint}", "doctor")
+        self.assertEqual(code, 1)
+        self.assertIn(problem, out)
+        self.admin("put /c/pw new")
+        wait_for(lambda: b"[!]" not in cluster.http_get(proxy.port, "/readyz?verbose")[1], "the end of the problem")
 
     @as_root
     def test_a_large_prefix_is_not_copied_for_every_name(self):
@@ -91,7 +126,7 @@ class Templates(AgentCase):
     def test_a_denied_template_does_not_hold_back_its_group(self):
         self.enable_auth()
         files = self.scratch()
-        (files / "in").write_text("{{key.v}}")
+        (files / "in").write_text("{{#key.v}}{{key.v}}{{/key.v}}")
         prefixes = ["/denied", *(f"/skydns/{i}" for i in range(1, 30)), "/unreadable"]
         self.proxy([self.member], "--user=host:pw", "--max-requests-per-member=4", self.config(templates=[
             {"source": str(files / "in"), "destination": str(files / str(i)), "keys": prefix, "reload": ["true"]}
@@ -128,6 +163,7 @@ class Templates(AgentCase):
 
     @as_root
     def test_an_invalid_declaration_leaves_the_previous_one(self):
+        support.put(self.member_port, "/c/a", "old")
         config = self.template("{{key.a}}", keys="/c")
         proxy = self.proxy([self.member], config)
         wait_for(self.out.exists, "the file")

@@ -207,6 +207,7 @@ class Daemon:
         # Settings of the user's own etcd and proxy must not leak in.
         environment = {k: v for k, v in os.environ.items()
                        if not k.startswith(("ETCD_", "ETCDCTL_", "GATEHOUSE_PROXY"))}
+        environment["XDG_STATE_HOME"] = str(self.directory.absolute())  # for a proxy's --data-dir
         environment.update(self.environment)
         with open(self.log_path, "ab") as log:
             self._log_start = log.tell()

@@ -14,6 +14,7 @@
 #include "common/rpc/typed.h"
 #include "proto/health.pb.h"
 #include "proxy/agent/checks/bare_line_feeds.h"
+#include "proxy/agent/checks/redirect.h"
 
 namespace gatehouse::agent {
 
@@ -63,11 +64,9 @@ std::string virtual_host(const CheckOptions& options, const std::string& address
   return net::Address{.host = options.tls->server_name, .port = parsed->port}.to_string();
 }
 
-httpio::OneRequest::Content check_request(const CheckOptions& options, const std::string& address) {
-  httpio::OneRequest::Content request{.path = options.path};
-  if (const std::string host = virtual_host(options, address); !host.empty()) {
-    request.headers.add("host", host);
-  }
+httpio::OneRequest::Content check_request(const CheckOptions& options, const HttpTarget& target) {
+  httpio::OneRequest::Content request{.path = target.path};
+  if (!target.authority.empty()) request.headers.add("host", target.authority);
   for (const auto& [name, value] : options.headers) {
     if (name != "host") request.headers.add(name, value);
   }
@@ -90,30 +89,61 @@ class HttpCheck final : public Check {
  public:
   HttpCheck(env::Executor& executor, net::Dialer& dialer, const CheckOptions& options,
             const std::string& address, CheckDone done)
-      : dialer_(dialer),
-        request_(executor, dialer_, address, check_request(options, address), options.timeout_ms,
-                 [address, expected = options.statuses, tls = options.tls.has_value(),
-                  done = std::move(done)](const Result<httpio::Response>& response) mutable {
-                   CheckDone last = std::move(done);
-                   last(response.ok() || tls ? verdict(address, expected, response)
-                                             : with_tls_advice(response.status()));
-                 }) {}
-
- private:
-  static Status verdict(const std::string& address,
-                        const std::vector<std::pair<int, int>>& expected,
-                        const Result<httpio::Response>& response) {
-    if (!response.ok()) return response.status();
-    for (const auto& [low, high] : expected) {
-      if (response->status >= low && response->status <= high) return Status();
-    }
-    const std::string words = first_words(response->body);
-    return unavailable(address + ": HTTP " + std::to_string(response->status) +
-                       (words.empty() ? "" : ": " + words));
+      : executor_(executor),
+        options_(options),
+        deadline_ms_(executor.now_ms() + options.timeout_ms),
+        done_(std::move(done)),
+        target_{address, virtual_host(options, address), options.path},
+        dialer_(dialer) {
+    send();
   }
 
+ private:
+  static constexpr int kMaxRedirects = 10;
+
+  void send() {
+    const uint64_t now_ms = executor_.now_ms();
+    request_ = std::make_unique<httpio::OneRequest>(
+        executor_, dialer_, target_.address, check_request(options_, target_),
+        std::max(deadline_ms_, now_ms + 1) - now_ms,
+        [this](const Result<httpio::Response>& response) {
+          if (response.ok()) return on_response(*response);
+          finish(options_.tls ? response.status() : with_tls_advice(response.status()));
+        });
+  }
+
+  void on_response(const httpio::Response& response) {
+    for (const auto& [low, high] : options_.statuses) {
+      if (response.status >= low && response.status <= high) return finish({});
+    }
+    std::string words = first_words(response.body);
+    const std::optional<std::string_view> location = response.headers.get("location");
+    if (response.status / 100 == 3 && location) {
+      Result<HttpTarget> next = follow_redirect(target_, options_.tls.has_value(), *location);
+      if (++redirects_ > kMaxRedirects) next = invalid_argument("too many redirects");
+      if (next.ok()) {
+        target_ = *std::move(next);
+        return send();
+      }
+      words = next.status().message() + "; check another path, or list the code in \"status\"";
+    }
+    finish(unavailable(target_.address + ": HTTP " + std::to_string(response.status) +
+                       (words.empty() ? "" : ": " + words)));
+  }
+
+  void finish(const Status& status) {
+    CheckDone done = std::move(done_);
+    done(status);
+  }
+
+  env::Executor& executor_;
+  const CheckOptions options_;
+  const uint64_t deadline_ms_;
+  CheckDone done_;
+  HttpTarget target_;
+  int redirects_ = 0;
   BareLineFeeds dialer_;
-  httpio::OneRequest request_;
+  std::unique_ptr<httpio::OneRequest> request_;
 };
 
 // By gRPC's health checking protocol, on a connection of its own.

@@ -81,6 +81,7 @@ void Catalog::load() {
 
 Status Catalog::add(const Declaration& service, const std::string& text) {
   const std::string id = service.id();
+  GATEHOUSE_RETURN_IF_ERROR(check_without_domain(service.name, sources_.domain));
   GATEHOUSE_RETURN_IF_ERROR(check_not_in_files(id));
   const auto known = added_.find(id);
   if (known == added_.end() && added_.size() >= kMaxAdded) {
@@ -220,10 +221,16 @@ Status Catalog::check_known(const std::string& id) {
   if (added_.contains(id) || from_files_.places.contains(id)) return Status();
   const std::string name = id.substr(id.find('.') + 1);
   std::string instances;
+  std::string advice;
   for (const Declaration& service : all().services) {
     if (service.name == name) instances.append(" ").append(service.instance);
+    // The tool prints an instance in the first form, and DNS has the other two.
+    const std::string domain = '.' + sources_.domain;
+    if (name == service.id() || name == service.name + domain || name == service.id() + domain) {
+      advice = "; name the service " + service.name + " and the instance " + service.instance;
+    }
   }
-  if (instances.empty()) return not_found("this host has no service " + name);
+  if (instances.empty()) return not_found("this host has no service " + name + advice);
   return not_found("name one of the instances of " + name + " on this host:" + instances);
 }
 

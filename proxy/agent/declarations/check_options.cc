@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "common/base/ascii.h"
+#include "common/base/duration.h"
 #include "common/base/trim.h"
 #include "common/http/fields.h"
 #include "common/net/address.h"
@@ -68,8 +69,14 @@ class CheckReader {
   CheckReader(const config::Settings& entry, std::string prefix)
       : entry_(entry), prefix_(std::move(prefix)) {}
 
-  // `word` is the kind in "check: http", and applies if no field names one.
+  // `word` is the value in "check: http" or "check: http:/healthz", and applies if no field names
+  // a kind.
   Result<CheckOptions> read(std::string word) {
+    if (const size_t colon = word.find(':'); colon != std::string::npos) {
+      argument_ = word.compare(colon + 1, 2, "//") == 0 ? word : word.substr(colon + 1);
+      word.resize(colon);
+    }
+    word = ascii::lower(word);
     size_t kinds = 0;
     for (const char* kind : kKindFields) {
       if (!given(kind)) continue;
@@ -83,7 +90,8 @@ class CheckReader {
     if (kinds == 0) {
       word = kind_without_value().value_or(word);
       if (word == "exec") return invalid_argument("exec needs a command, such as [pg_isready, -q]");
-      if (word == "ttl") return invalid_argument("ttl needs a duration, such as 30s");
+      if (word == "ttl" && argument_.empty())
+        return invalid_argument("ttl needs a duration, such as 30s");
     }
     check_.name = text("name");
     check_.address = text("address");
@@ -119,16 +127,17 @@ class CheckReader {
   void read_kind(const std::string& word) {
     if (word == "http" || word == "https") {
       check_.kind = CheckKind::kHttp;
-      check_.path = given(word) ? text(word) : "/";
+      check_.path = given(word) ? text(word) : argument_.empty() ? "/" : argument_;
     } else if (word == "grpc") {
       check_.kind = CheckKind::kGrpc;
-      check_.path = text(word);
+      check_.path = given(word) ? text(word) : argument_;
     } else if (word == "exec") {
       check_.kind = CheckKind::kExec;
       check_.command = entry_.list(prefix_ + word);
     } else if (word == "ttl") {
       check_.kind = CheckKind::kTtl;
-      check_.ttl_ms = whole_ms(entry_.duration(prefix_ + word));
+      check_.ttl_ms =
+          whole_ms(given(word) ? entry_.duration(prefix_ + word) : *parse_duration(argument_));
       check_.interval_ms = kTtlPollMs;
       check_.rise = check_.fall = 1;
     } else if (word == "none") {
@@ -242,6 +251,7 @@ class CheckReader {
 
   const config::Settings& entry_;
   const std::string prefix_;
+  std::string argument_;  // what follows the kind in a single word
   CheckOptions check_;
 };
 
@@ -274,6 +284,29 @@ tls::ClientOptions CheckTls::client_options() const {
           .cert_file = cert_file,
           .key_file = key_file,
           .insecure_skip_verify = skip_verify};
+}
+
+Status check_single_word(const config::Value& value) {
+  const auto& word = std::get<std::string>(value);
+  const size_t colon = word.find(':');
+  const std::string kind = ascii::lower(word.substr(0, colon));
+  const std::string argument = colon == std::string::npos ? "" : word.substr(colon + 1);
+  if (argument.empty() && (kind == "tcp" || kind == "none")) return {};
+  if (kind == "http" || kind == "https") {
+    return argument.empty() ? Status()
+                            : check_request_path(argument.starts_with("//") ? word : argument);
+  }
+  // Many servers ignore the name of the service, so an address in its place would pass.
+  if (kind == "grpc" && argument.find_first_of("0123456789/") != 0) {
+    return check_short_text(argument);
+  }
+  if (const auto ttl = parse_duration(argument); kind == "ttl" && ttl.ok()) {
+    return check_pause(*ttl);
+  }
+  return invalid_argument(
+      "must be tcp, http[:PATH], https[:PATH], an HTTP URL, grpc[:SERVICE], ttl:DURATION, none, or "
+      "a "
+      "mapping");
 }
 
 std::vector<config::Option> check_fields(const std::string& prefix) {

@@ -40,7 +40,7 @@ struct CheckOptions {
   std::string name;                  // precedes the reason for a failure; may be empty
   uint16_t port = 0;                 // 0: the service's
   std::vector<std::pair<std::string, std::string>> headers;  // names in lower case
-  std::vector<std::pair<int, int>> statuses = {{200, 399}};  // inclusive ranges that pass
+  std::vector<std::pair<int, int>> statuses = {{200, 299}};  // inclusive ranges that pass
   std::optional<CheckTls> tls;
   std::string address;  // "": the service's
 
@@ -48,6 +48,9 @@ struct CheckOptions {
 
   friend bool operator==(const CheckOptions&, const CheckOptions&) = default;
 };
+
+// Validates the short form of "check", which is that of gatehousectl's --check.
+Status check_single_word(const config::Value& value);
 
 // The fields of one check, with `prefix` before each name.
 std::vector<config::Option> check_fields(const std::string& prefix);

@@ -99,10 +99,7 @@ std::vector<config::Option> service_fields() {
       {.name = "meta", .type = Type::kList, .validate = check_meta, .verbatim = true},
       {.name = "remove-after", .type = Type::kDuration, .validate = check_removal_time},
       {.name = "keep-if-lost", .type = Type::kDuration, .validate = check_keep_time},
-      {.name = "check",
-       .type = Type::kEnum,
-       .default_text = "tcp",
-       .choices = {"tcp", "http", "https", "grpc", "none"}},
+      {.name = "check", .default_text = "tcp", .validate = check_single_word},
   };
   for (config::Option& field : check_fields("check.")) fields.push_back(std::move(field));
   return fields;
@@ -119,7 +116,8 @@ Result<Declaration> declaration_of(const Settings& entry, const std::string& hos
   if (service.instance.empty()) service.instance = host_name;
   if (service.instance.find('.') != std::string::npos) service.owner = dns::fold(host_name);
   service.instance = host_label(service.instance);
-  service.address = entry.string("address");
+  // Other hosts would resolve that name to themselves.
+  if (dns::fold(entry.string("address")) != "localhost") service.address = entry.string("address");
   service.port = static_cast<uint16_t>(entry.uint32("port"));
   service.priority = entry.uint32("priority");
   service.weight = entry.uint32("weight");
@@ -214,14 +212,16 @@ Result<DeclaredFile> read_declarations(const std::string& path, const std::strin
 
 Result<DeclaredFile> parse_declarations(const std::string& path, const env::WholeFile& contents,
                                         const std::string& host_name, bool has_options,
-                                        bool dry_run) {
+                                        bool dry_run, bool saved) {
   const Result<config::Listed> services = config::load_items(
       {.items = {.key = "services", .options = service_fields(), .nested = {check_list()}},
        .keys_of_others = {"templates"}},
       path, contents.bytes);
   if (!services.ok()) return services.status();
+  std::vector<config::Option> fields = template_fields();
+  if (saved) fields.push_back({.name = "strict", .type = Type::kBool});  // up to 0.6.0
   const Result<config::Listed> templates = config::load_items(
-      {.items = {.key = "templates", .options = template_fields()}}, path, contents.bytes);
+      {.items = {.key = "templates", .options = std::move(fields)}}, path, contents.bytes);
   if (!templates.ok()) return templates.status();
 
   const bool trusted = contents.only_root_writes || dry_run;

@@ -64,10 +64,10 @@ struct DeclaredFile {
 // Commands and templates are mistakes unless only root can write to the file, or this is a dry run.
 Result<DeclaredFile> read_declarations(const std::string& path, const std::string& host_name,
                                        bool has_options, bool dry_run = false);
-// The same for contents that have been read.
+// The same for contents that have been read. A `saved` copy may have fields of earlier releases.
 Result<DeclaredFile> parse_declarations(const std::string& path, const env::WholeFile& contents,
                                         const std::string& host_name, bool has_options,
-                                        bool dry_run);
+                                        bool dry_run, bool saved = false);
 
 // One entry by itself, which may not have a command. `source` is what messages call the text.
 // A `saved` text was accepted once, and is read as it was then: without its invalid fields and

@@ -1,11 +1,13 @@
 #include "proxy/agent/declarations/declared_files.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <set>
 #include <system_error>
 #include <utility>
 
+#include "common/base/text_list.h"
 #include "common/config/config.h"
 #include "common/tls/context.h"
 #include "proxy/dns/name.h"
@@ -13,6 +15,21 @@
 namespace gatehouse::agent {
 
 namespace {
+
+bool has_known_ending(const std::filesystem::path& path) {
+  const std::string ending = dns::fold(path.extension().string());
+  return ending == ".yaml" || ending == ".yml" || ending == ".json";
+}
+
+// What editors, package managers and operators call a file that is not meant to apply.
+bool is_set_aside(const std::filesystem::path& path) {
+  constexpr std::array kEndings = {".bak", ".disabled", ".dist", ".example", ".new",
+                                   ".off", ".old",      ".orig", ".sample",  ".tmp"};
+  const std::string name = path.filename();
+  const std::string ending = dns::fold(path.extension().string());
+  return name.ends_with('~') || name.ends_with('#') || contains(kEndings, ending) ||
+         (has_known_ending(path.stem()) && ending != ".txt");
+}
 
 // In the order in which the first of two entries for the same thing holds.
 // `problem` is empty unless the directory exists and cannot be listed.
@@ -23,9 +40,9 @@ std::vector<std::string> paths_of(const Sources& sources, std::string& problem) 
     std::filesystem::directory_iterator entry(sources.directory, error);
     for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
       const std::filesystem::path& path = entry->path();
-      const std::string ending = dns::fold(path.extension().string());
-      const bool hidden = path.filename().string().starts_with('.');
-      if (!hidden && (ending == ".yaml" || ending == ".yml" || ending == ".json")) {
+      if (path.filename().string().starts_with('.')) continue;
+      std::error_code ignored;
+      if (has_known_ending(path) || (!is_set_aside(path) && entry->is_regular_file(ignored))) {
         paths.push_back(path.string());
       }
     }
@@ -42,11 +59,6 @@ std::vector<std::string> paths_of(const Sources& sources, std::string& problem) 
   return paths;
 }
 
-Result<DeclaredFile> read_file(const std::string& path, const Sources& sources) {
-  return read_declarations(path, sources.host_name, /*has_options=*/path == sources.config_file,
-                           sources.dry_run);
-}
-
 // Headers may hold secrets, which must not be copied into the data directory.
 bool has_headers(const DeclaredFile::Entry& entry) {
   return std::ranges::any_of(entry.service.checks,
@@ -55,6 +67,24 @@ bool has_headers(const DeclaredFile::Entry& entry) {
 
 bool has_entries(const DeclaredFile& file) {
   return !file.entries.empty() || !file.templates.empty();
+}
+
+bool is_misnamed(const std::string& path, const Sources& sources) {
+  return path != sources.config_file && !has_known_ending(path);
+}
+
+// Declares nothing. Other files, such as the sources of templates, may be in the directory too.
+DeclaredFile read_misnamed(const std::string& path, const Sources& sources) {
+  const Result<DeclaredFile> file =
+      read_declarations(path, sources.host_name, /*has_options=*/false, /*dry_run=*/true);
+  if (!file.ok() || !has_entries(*file)) return {};
+  return {.mistakes = {path + " is ignored because its name does not end in .yaml, .yml or .json"}};
+}
+
+Result<DeclaredFile> read_file(const std::string& path, const Sources& sources) {
+  if (is_misnamed(path, sources)) return read_misnamed(path, sources);
+  return read_declarations(path, sources.host_name, /*has_options=*/path == sources.config_file,
+                           sources.dry_run);
 }
 
 // Of all files together: their services, and what two of them have in common.
@@ -246,6 +276,13 @@ void DeclaredFiles::look() {
 void DeclaredFiles::read(const std::string& path, File& file) {
   const bool first = !has_entries(file.content);
   file.read = file.seen;
+  if (is_misnamed(path, sources_)) {
+    file.content = read_misnamed(path, sources_);
+    for (const std::string& mistake : file.content.mistakes) {
+      LOG_ERROR(logger_, "ignoring an invalid service entry", {"error", mistake});
+    }
+    return;
+  }
   const bool has_options = path == sources_.config_file;
   const Result<env::WholeFile> bytes = env::read_whole_file(path, config::kMaxConfigFileBytes);
   Result<DeclaredFile> found = bytes.ok() ? parse_declarations(path, *bytes, sources_.host_name,
@@ -266,6 +303,12 @@ void DeclaredFiles::read(const std::string& path, File& file) {
               first ? "ignoring an invalid service entry"
                     : "a changed services file is invalid; keeping its previous declarations",
               {"error", mistake});
+  }
+  for (const DeclaredFile::Entry& entry : content.entries) {
+    const Status status = check_without_domain(entry.service.name, sources_.domain);
+    if (status.ok()) continue;
+    LOG_WARN(logger_, "the name of a service repeats the domain",
+             {"error", status.with_context(entry.place).message()});
   }
   if (!has_options && content.mistakes.empty()) {
     if (std::ranges::any_of(content.entries, has_headers)) {
@@ -289,7 +332,7 @@ DeclaredFile DeclaredFiles::last_valid(const std::string& path) const {
   if (!copy) return {};
   const auto parse = [&] {
     return parse_declarations(path, *copy, sources_.host_name, /*has_options=*/false,
-                              sources_.dry_run);
+                              sources_.dry_run, /*saved=*/true);
   };
   Result<DeclaredFile> saved = parse();
   if (!saved.ok()) {

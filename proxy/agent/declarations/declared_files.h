@@ -31,6 +31,7 @@ struct Sources {
   std::string directory;
   std::string host_name;
   bool dry_run = false;  // nothing is run or written, so the files may belong to anyone
+  std::string domain;    // --services-domain
 
   bool any() const { return !config_file.empty() || !directory.empty(); }
 };

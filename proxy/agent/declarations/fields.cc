@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "common/base/ascii.h"
+#include "common/base/trim.h"
 #include "common/net/address.h"
 #include "proxy/dns/name.h"
 
@@ -108,6 +110,13 @@ Status needs_root(const std::string& what) {
 
 uint64_t whole_ms(std::chrono::nanoseconds duration) {
   return static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(duration).count());
+}
+
+Status check_without_domain(const std::string& name, const std::string& domain) {
+  const std::string suffix = '.' + ascii::lower(trim(domain, "."));
+  if (!name.ends_with(suffix)) return {};
+  return invalid_argument(name + " would resolve as " + name + suffix + "; name the service " +
+                          name.substr(0, name.size() - suffix.size()));
 }
 
 }  // namespace gatehouse::agent

@@ -39,4 +39,7 @@ Status needs_root(const std::string& what);
 
 uint64_t whole_ms(std::chrono::nanoseconds duration);
 
+// The domain is appended to the name of a service, so the name must not have it already.
+Status check_without_domain(const std::string& name, const std::string& domain);
+
 }  // namespace gatehouse::agent

@@ -32,7 +32,6 @@ struct TemplateDeclaration {
   std::vector<std::string> reload;
   uint64_t interval_ms = 1000;
   uint64_t timeout_ms = 30'000;  // of each command
-  bool strict = false;           // a missing key is an error
   bool raw_prefixes = false;     // "/app/db" selects "/app/db2" too
   uint64_t wait_ms = 0;          // without a change, before rendering
   uint64_t max_wait_ms = 0;      // after the first change

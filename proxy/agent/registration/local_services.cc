@@ -137,7 +137,7 @@ void LocalServices::reconcile(LocalInstance& instance, const Facts& known) {
   if (retired_ || instance.host.empty()) return;
   Facts facts = gather(instance, known);
   if (const std::string key = choose_key(instance, facts); key != instance.key) {
-    rename(instance, key);
+    rename(instance, key, /*same_host=*/facts.rival && facts.rival->record.host == instance.host);
     facts = gather(instance, {.state = known.state});
     CHECK(choose_key(instance, facts) == key);
   }
@@ -173,7 +173,7 @@ Facts LocalServices::gather(const LocalInstance& instance, Facts facts) {
   return facts;
 }
 
-void LocalServices::rename(LocalInstance& instance, const std::string& key) {
+void LocalServices::rename(LocalInstance& instance, const std::string& key, bool same_host) {
   instance.key = *instance.used_keys.insert(key).first;
   instance.refused = false;
   host_timer_.arm(0);
@@ -182,7 +182,8 @@ void LocalServices::rename(LocalInstance& instance, const std::string& key) {
   LOG_WARN(context_.logger,
            key == instance.keys.full
                ? "another host has the same short name; registering under the full name"
-               : "another host has the same name; adding the address to the instance name",
+           : same_host ? "another proxy of this host has the same instance name; adding the address"
+                       : "another host has the same name; adding the address to the instance name",
            {"taken", instance.keys.plain}, {"key", key});
 }
 

@@ -91,7 +91,7 @@ class LocalServices {
   void reconcile_all();
   void reconcile(LocalInstance& instance, const Facts& known = {});
   Facts gather(const LocalInstance& instance, Facts facts);
-  void rename(LocalInstance& instance, const std::string& key);
+  void rename(LocalInstance& instance, const std::string& key, bool same_host);
   void carry_out(LocalInstance& instance, const Step& step);
   // A `keep_s` of 0 deletes it.
   void set_marker(const std::string& key, const std::string& value, uint32_t keep_s);

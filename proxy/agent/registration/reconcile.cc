@@ -27,7 +27,8 @@ bool wants_plain_key(const LocalInstance& instance, const Facts& facts) {
 // A holder that is failing or drained keeps its name, which would otherwise hide its status.
 bool has_listed_rival(const LocalInstance& instance, const Facts& facts) {
   return std::ranges::any_of(facts.findings, [&](const Finding& each) {
-    return !each.marker && (each.key == instance.keys.plain || each.key == instance.plain_status);
+    return !each.marker && !each.ours &&
+           (each.key == instance.keys.plain || each.key == instance.plain_status);
   });
 }
 
@@ -45,7 +46,11 @@ std::string key_beside(const LocalInstance& instance, const Facts::Rival& rival)
   if (!owner.empty() && !rival.record.owner.empty() && rival.record.owner != owner) {
     return instance.keys.full;
   }
-  const bool yields = rival.record.host != instance.host && !rival.lingering;
+  // With another port, it may be a second proxy's on this host. If it turns out to be the previous
+  // process's, the instance returns to its plain name at once.
+  const bool same =
+      rival.record.host == instance.host && rival.record.port == instance.service.port;
+  const bool yields = !same && !rival.lingering;
   return yields ? instance.keys.with_address : instance.keys.plain;
 }
 

@@ -9,7 +9,7 @@
 //   removed     deleted      deleted                     deleted      markers are deleted
 //   stopping    as it is     as it is                    as it is     markers are deleted
 //
-// An instance has its *plain* name unless another host holds that. It then adds its address to the
+// An instance has its *plain* name unless another host or proxy holds that. It then adds its address to the
 // name, until it is healthy and the holder is neither listed nor kept. If only the hosts' short
 // names are the same, it uses its full name, and keeps it.
 #pragma once

@@ -6,6 +6,6 @@ gatehouse_library(proxy_templates_render COLD
 
 # Files of this host that follow keys and services.
 gatehouse_library(proxy_templates COLD
-  SOURCES destination.cc file_group.cc input_feed.cc prefix_set.cc rendered_file.cc sighting.cc templates.cc
+  SOURCES destination.cc file_group.cc input_feed.cc last_instances.cc prefix_set.cc rendered_file.cc sighting.cc templates.cc
   DEPS common_base common_debug common_env common_log common_loop common_metrics common_rpc etcd etcd_client proxy_kept proxy_templates_render proxy_upstream
   PRIVATE_DEPS proto_etcd)

@@ -12,6 +12,7 @@ namespace gatehouse::templates {
 
 struct Input {
   using Values = std::map<std::string, std::string>;  // by what follows a prefix in the key
+  using Services = std::map<std::string, Values>;     // by name: the records of its instances
 
   // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
   // so that "/a" and "/b/" must produce the same names. Unless `raw`, "/a" excludes "/ab".
@@ -27,7 +28,7 @@ struct Input {
 
   Values keys;                             // of all prefixes, merged
   std::map<std::string, Values> prefixes;  // the same, separately; a sole prefix has no copy
-  std::map<std::string, Values> services;  // by name: the records of its instances
+  Services services;
   bool all_services = false;               // a name that is not in `services` has no instances
   std::vector<std::string> tags;           // instances without all of them are omitted
   bool is_sample = false;                  // for validation: no selection of services is empty

@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/prefix.h"
 #include "common/base/saved_text.h"
+#include "common/base/text_list.h"
 #include "common/base/trim.h"
 #include "common/codec/percent.h"
 #include "common/env/whole_file.h"
@@ -24,6 +26,8 @@ namespace {
 namespace mustache = kainjow::mustache;
 
 constexpr size_t kMaxSourceBytes = size_t{1024} * 1024;
+// In an item of "dirs", what the names of its keys begin with. A tag cannot have this name.
+constexpr char kDirectoryPath[] = "#path";
 
 // The syntax of the file is unknown, so what a service says of itself keeps only the characters
 // that end no word, string or line in any.
@@ -87,25 +91,57 @@ mustache::data with_last_marked(mustache::list items) {
   return list;
 }
 
-mustache::data key_list(const Input::Values& values) {
+mustache::data key_list(const Input::Values& values, const std::string& directory = "") {
   mustache::list keys;
-  keys.reserve(values.size());
-  for (const auto& [name, value] : values) {
-    keys.emplace_back(mustache::object{{"name", name}, {"value", value}});
+  if (directory.empty()) keys.reserve(values.size());
+  for (auto key = values.lower_bound(directory);
+       key != values.end() && key->first.starts_with(directory); ++key) {
+    keys.emplace_back(
+        mustache::object{{"name", key->first.substr(directory.size())}, {"value", key->second}});
   }
   return with_last_marked(std::move(keys));
 }
 
-// The value of "keys", "keys.PREFIX", "key.NAME" or "key.PREFIXNAME".
-std::optional<mustache::data> select_keys(const Input& input, const std::string& name) {
-  if (name == "keys") return key_list(input.keys);
+// The value of "dirs" or "dirs.PATH" within `directory`.
+std::optional<mustache::data> select_directories(const Input& input, const std::string& name,
+                                                 const std::string& directory) {
+  constexpr std::string_view kBelow = "dirs.";
+  if (name != "dirs" && !name.starts_with(kBelow)) return std::nullopt;
+  std::string path;
+  if (name != "dirs" && !input.is_sample) path = trim(name.substr(kBelow.size()), "/");
+  if (!path.empty()) path += '/';
+  std::vector<std::string> parents = {directory + path};
+  // The prefix may have been declared without its last slash.
+  if (directory.empty()) parents.push_back('/' + path);
+  mustache::list items;
+  for (const std::string& parent : parents) {
+    auto key = input.keys.lower_bound(parent);
+    while (key != input.keys.end() && key->first.starts_with(parent)) {
+      const size_t slash = key->first.find('/', parent.size());
+      if (slash == std::string::npos || slash == parent.size()) {
+        ++key;
+        continue;
+      }
+      const std::string own = key->first.substr(parent.size(), slash - parent.size());
+      const std::string below = parent + own + '/';
+      items.emplace_back(mustache::object{{"name", own}, {"dir", own}, {kDirectoryPath, below}});
+      key = input.keys.lower_bound(prefix_end(below));
+    }
+  }
+  return with_last_marked(std::move(items));
+}
+
+// The value of "keys", "keys.PREFIX", "key.NAME" or "key.PREFIXNAME" within `directory`.
+std::optional<mustache::data> select_keys(const Input& input, const std::string& name,
+                                          const std::string& directory) {
+  if (name == "keys") return key_list(input.keys, directory);
   const std::string rest = name.substr(name.find('.') + 1);
   if (name.starts_with("keys.") && input.prefixes.contains(rest)) {
     return key_list(input.keys_of(rest));
   }
   if (!name.starts_with("key.")) return std::nullopt;
   // The prefix may have been declared without its last slash.
-  for (const std::string& key : {rest, '/' + rest}) {
+  for (const std::string& key : {directory + rest, directory + '/' + rest}) {
     if (input.keys.contains(key)) return mustache::data(input.keys.at(key));
   }
   for (const auto& entry : input.prefixes) {
@@ -172,6 +208,14 @@ std::optional<mustache::data> select_services(const Input& input, std::string na
   return with_last_marked(std::move(services));
 }
 
+std::string why_unknown(const std::string& name) {
+  if (name.starts_with("services.")) return "is not among the template's services";
+  const bool like_go =
+      name.starts_with('.') || name.find(' ') != std::string::npos || name == "end";
+  return like_go ? "is unknown; templates are written in Mustache, not in Go's syntax"
+                 : "is unknown";
+}
+
 // The library splits names at their dots, which keys and services have, too, and renders a misspelt
 // name as nothing.
 class Names final : public mustache::context<std::string> {
@@ -196,10 +240,8 @@ class Names final : public mustache::context<std::string> {
     const mustache::data* found = whole_.get(name);
     if (found == nullptr) found = selection(name);
     if (found == nullptr) found = context::get(name);
-    if (found == nullptr && !name.starts_with("key.")) {
-      refuse(name.starts_with("services.") ? "is not among the template's services" : "is unknown");
-    }
-    if (found == nullptr) missing_.insert(name);
+    if (found == nullptr && !name.starts_with("key.")) refuse(why_unknown(name));
+    if (found == nullptr) missing_.emplace(name, directory());
     return found;
   }
 
@@ -215,34 +257,54 @@ class Names final : public mustache::context<std::string> {
     if (status_.ok()) status_ = invalid_argument("{{" + latest_ + "}} " + why);
   }
   const Status& status() const { return status_; }
-  const std::set<std::string>& missing() const { return missing_; }
+  // Each with the directory in which it was first missed.
+  const std::map<std::string, std::string>& missing() const { return missing_; }
+  // The names of the lists of keys and directories that have been used.
+  std::set<std::string> key_lists() const {
+    std::set<std::string> used;
+    for (const auto& [id, value] : selections_) {
+      if (id.first.starts_with("keys") || id.first.starts_with("dirs")) used.insert(id.first);
+    }
+    return used;
+  }
   std::set<std::string> selections_without_tags() const {
     std::set<std::string> used;
-    for (const auto& [name, value] : selections_)
-      used.insert(dns::fold(name.substr(0, name.find('@'))));
+    for (const auto& [id, value] : selections_) {
+      used.insert(dns::fold(id.first.substr(0, id.first.find('@'))));
+    }
     return used;
   }
 
  private:
+  // Empty outside a section of "dirs".
+  std::string directory() const {
+    const mustache::data* const path = context::get(kDirectoryPath);
+    return path == nullptr ? "" : path->string_value();
+  }
+
   // Built on first use, because the library needs its own copy of every value.
   const mustache::data* selection(const std::string& name) const {
-    const bool of_keys = name.starts_with("key");
-    if (!of_keys && !name.starts_with("services")) return nullptr;
-    auto found = selections_.find(name);
-    if (found == selections_.end()) {
-      auto value = of_keys ? select_keys(input_, name) : select_services(input_, name);
-      found = selections_.emplace(name, std::move(value)).first;
+    const bool of_services = name.starts_with("services");
+    if (!of_services && !name.starts_with("key") && !name.starts_with("dirs")) return nullptr;
+    const std::string within = of_services ? "" : directory();
+    const auto [found, is_new] = selections_.try_emplace({name, within});
+    std::optional<mustache::data>& value = found->second;
+    if (is_new && of_services) {
+      value = select_services(input_, name);
+    } else if (is_new) {
+      value = name.starts_with("key") ? select_keys(input_, name, within)
+                                      : select_directories(input_, name, within);
     }
-    const std::optional<mustache::data>& value = found->second;
     return value ? &*value : nullptr;
   }
 
   const Input& input_;
   mustache::data whole_;
-  mutable std::map<std::string, std::optional<mustache::data>> selections_;
+  // By name and directory.
+  mutable std::map<std::pair<std::string, std::string>, std::optional<mustache::data>> selections_;
   mutable std::string latest_;
   mutable Status status_;
-  mutable std::set<std::string> missing_;
+  mutable std::map<std::string, std::string> missing_;
 };
 
 // The library's messages end in " at <offset>".
@@ -260,6 +322,7 @@ std::string with_line(const std::string& message, std::string_view source) {
 struct Prepared {
   std::string source;
   std::set<std::string> sections;  // their names
+  std::set<std::string> inverted;  // those of them that begin with {{^
 };
 
 // The specification removes a line that holds only a comment or a change of delimiters. The library
@@ -280,6 +343,7 @@ Prepared prepare(std::string_view source) {
     const std::string_view tag = trim(source.substr(inner, closing - inner));
     if (tag.starts_with('#') || tag.starts_with('^'))
       prepared.sections.emplace(trim(tag.substr(1)));
+    if (tag.starts_with('^')) prepared.inverted.emplace(trim(tag.substr(1)));
     if (tag.starts_with('=')) {
       std::istringstream(std::string(tag.substr(1, tag.size() - 2))) >> open >> close;
     }
@@ -313,27 +377,57 @@ size_t count_instances(const Input& input, const std::string& service, bool nest
   return count;
 }
 
-Status check_minimums(const TemplateDeclaration& declared, const Input& input, const Names& names) {
+// A file that silently lacks a value is worse than an old one.
+Status check_keys(const TemplateDeclaration& declared, const Input& input, const Names& names,
+                  const Prepared& prepared) {
   if (input.keys.size() < declared.min_keys) {
     return not_found("min-keys is " + std::to_string(declared.min_keys) +
                      ", but the number of keys is " + std::to_string(input.keys.size()));
   }
-  if (declared.min_instances == 0) return Status();
+  const std::string prefixes = declared.keys.empty() ? "any prefix: the template declares no keys"
+                                                     : join_with(declared.keys, " or ");
+  const auto is_tested = [&](const auto& each) { return prepared.sections.contains(each.first); };
+  if (const auto key = std::ranges::find_if_not(names.missing(), is_tested);
+      key != names.missing().end()) {
+    const auto& [name, directory] = *key;
+    return not_found("{{" + name + "}} names no key " +
+                     (directory.empty() ? "" : "in " + directory + ' ') + "below " + prefixes +
+                     "; create the key, or give it a default with {{^" + name + "}}");
+  }
+  const std::set<std::string> lists = names.key_lists();
+  const auto may_be_empty = [&](const auto& name) { return prepared.inverted.contains(name); };
+  if (declared.keys.empty() || !input.keys.empty() || lists.empty() ||
+      std::ranges::any_of(lists, may_be_empty)) {
+    return {};
+  }
+  return not_found("there is no key below " + prefixes +
+                   "; correct \"keys\", or allow that with a section {{^" + *lists.begin() + "}}");
+}
+
+void check_services(const TemplateDeclaration& declared, const Input& input, const Names& names,
+                    Rendering& rendering) {
   const std::set<std::string> used = names.selections_without_tags();
+  for (const std::string& service : services_with_omissions(input, used)) {
+    rendering.warnings.insert(describe_omission(service));
+  }
   for (const std::string& service : declared.services) {
+    if (service != agent::kAllServices && records_below(input, service).empty()) {
+      rendering.warnings.insert("the service " + service + " has no records");
+    }
+    if (declared.min_instances == 0) continue;
     const bool nested = used.contains(("services." + service).append(kWithNested));
     const size_t count = count_instances(input, service, nested);
     if (count >= declared.min_instances) continue;
-    return not_found("min-instances is " + std::to_string(declared.min_instances) +
-                     ", but the number of healthy instances of " + service + " is " +
-                     std::to_string(count));
+    rendering.shortages[service] = not_found(
+        "min-instances is " + std::to_string(declared.min_instances) +
+        ", but the number of healthy instances of " + service + " is " + std::to_string(count));
   }
-  return Status();
 }
 
-Result<std::string> render_text(const TemplateDeclaration& declared, const std::string& source,
-                                const Input& input, std::set<std::string>* missing,
-                                std::set<std::string>* omitted) {
+}  // namespace
+
+Result<Rendering> render(const std::string& source, const Input& input,
+                         const TemplateDeclaration& declared) {
   const mustache::mustache original(source);
   if (!original.is_valid()) return invalid_argument(with_line(original.error_message(), source));
   const Prepared prepared = prepare(source);
@@ -346,26 +440,15 @@ Result<std::string> render_text(const TemplateDeclaration& declared, const std::
     }
     return value;
   });
-  std::string text = parsed.render(names);
+  Rendering rendering{.text = parsed.render(names)};
   GATEHOUSE_RETURN_IF_ERROR(names.status());
-  GATEHOUSE_RETURN_IF_ERROR(check_minimums(declared, input, names));
-  for (const std::string& name : names.missing()) {
-    if (missing != nullptr && !prepared.sections.contains(name)) missing->insert(name);
-  }
-  if (omitted != nullptr)
-    *omitted = services_with_omissions(input, names.selections_without_tags());
-  return text;
+  if (input.is_sample) return rendering;
+  GATEHOUSE_RETURN_IF_ERROR(check_keys(declared, input, names, prepared));
+  check_services(declared, input, names, rendering);
+  return rendering;
 }
 
-}  // namespace
-
-Result<std::string> render(const std::string& source, const Input& input,
-                           std::set<std::string>* missing, std::set<std::string>* omitted) {
-  return render_text({}, source, input, missing, omitted);
-}
-
-Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
-                                  std::set<std::string>* missing, std::set<std::string>* omitted) {
+Result<Rendering> render_source(const TemplateDeclaration& declared, const Input& input) {
   const Result<env::WholeFile> source = env::read_whole_file(declared.source, kMaxSourceBytes);
   if (!source.ok()) return source.status();
   const Result<std::string> decoded = decode_saved_text(source->bytes);
@@ -376,34 +459,20 @@ Result<std::string> render_source(const TemplateDeclaration& declared, const Inp
     return invalid_argument(declared.source +
                             " is empty; to render an empty file, write {{! empty }} in it");
   }
-  std::set<std::string> absent;
-  Result<std::string> text = render_text(declared, content, input, &absent, omitted);
-  if (!text.ok()) return text.status().with_context(declared.source);
-  if (declared.strict && !absent.empty()) {
-    return not_found(describe_missing(declared, *absent.begin())).with_context(declared.source);
-  }
-  if (missing != nullptr) *missing = std::move(absent);
-  return text;
-}
-
-std::string describe_missing(const TemplateDeclaration& declared, const std::string& name) {
-  std::string prefixes;
-  for (const std::string& prefix : declared.keys) {
-    prefixes.append(prefixes.empty() ? "" : " or ").append(prefix);
-  }
-  if (prefixes.empty()) prefixes = "any prefix: the template declares no keys";
-  return "{{" + name + "}} names no key below " + prefixes;
+  Result<Rendering> rendering = render(content, input, declared);
+  if (!rendering.ok()) return rendering.status().with_context(declared.source);
+  return rendering;
 }
 
 Status check_source(const TemplateDeclaration& declared) {
-  Input sample{.keys = {{"name", "value"}}};
+  Input sample{.keys = {{"name", "value"}, {"first/second/name", "value"}}};
   for (const std::string& prefix : declared.keys) sample.prefixes[prefix] = sample.keys;
   for (const std::string& name : declared.services) {
     if (name == agent::kAllServices) sample.all_services = true;
     sample.services[name]["instance"] = R"({"host":"localhost","tags":["tag"]})";
   }
   sample.is_sample = true;
-  return render_source({.source = declared.source}, sample).status();
+  return render_source(declared, sample).status();
 }
 
 }  // namespace gatehouse::templates

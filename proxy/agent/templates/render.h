@@ -1,9 +1,10 @@
-// From a Mustache template, keys and services to the text of a file. docs/reference/templates.md lists the
-// names that a template may use.
+// From a Mustache template, keys and services to the text of a file. docs/reference/templates.md
+// lists the names that a template may use.
 //
 // Any thread.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -15,22 +16,22 @@ namespace gatehouse::templates {
 
 using agent::TemplateDeclaration;
 
+struct Rendering {
+  std::string text;
+  // About instances that the template omits, and services that have no records.
+  std::set<std::string> warnings;
+  // An error for each service that is below `min-instances`. The text must not be used as it is.
+  std::map<std::string, Status> shortages;
+};
+
 // InvalidArgument for a template that does not parse or uses an unknown name, and for a value with
-// control characters between two braces. No record makes it fail: an unfit one is left out.
-// `missing` gets the names of keys that are used, do not exist, and are tested by no section.
-// `omitted` gets the services whose nested instances are not rendered (nested_instances.h).
-Result<std::string> render(const std::string& source, const Input& input,
-                           std::set<std::string>* missing = nullptr,
-                           std::set<std::string>* omitted = nullptr);
+// control characters between two braces. NotFound if it needs a key that does not exist, or if the
+// input is below `min-keys`. No record makes it fail: an unfit one is left out.
+Result<Rendering> render(const std::string& source, const Input& input,
+                         const TemplateDeclaration& declared = {});
 
-// Reads the template's file and renders it. Errors name the file. With `strict`, a missing key
-// is one, and so is a blank file in any case. So is an input below `min-instances` or `min-keys`.
-Result<std::string> render_source(const TemplateDeclaration& declared, const Input& input,
-                                  std::set<std::string>* missing = nullptr,
-                                  std::set<std::string>* omitted = nullptr);
-
-// The message for an element of `missing`.
-std::string describe_missing(const TemplateDeclaration& declared, const std::string& name);
+// Reads the template's file and renders it. Errors name the file, and a blank file is one.
+Result<Rendering> render_source(const TemplateDeclaration& declared, const Input& input);
 
 // What is wrong with the template, as far as that shows without a cluster.
 Status check_source(const TemplateDeclaration& declared);

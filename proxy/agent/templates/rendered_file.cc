@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/env/whole_file.h"
-#include "proxy/agent/templates/nested_instances.h"
+#include "proxy/agent/templates/last_instances.h"
 
 namespace gatehouse::templates {
 
@@ -12,6 +12,7 @@ RenderedFile::RenderedFile(const Context& context, TemplateDeclaration declared)
     : context_(context),
       declared_(std::move(declared)),
       reload_path_(env::hidden_beside(declared_.destination, ".reload")),
+      last_instances_(load_last_instances(declared_.destination)),
       source_seen_(file_state(declared_.source)) {
   context_.metrics.current.with({declared_.destination}).set(0);
   context_.metrics.replaced.with({declared_.destination});
@@ -57,6 +58,7 @@ int64_t RenderedFile::transaction() const {
 void RenderedFile::render() {
   source_read_ = source_seen_;
   outdated_ = false;
+  shortage_ = Status();
   status_ = try_render();
 }
 
@@ -64,28 +66,54 @@ Status RenderedFile::try_render() {
   GATEHOUSE_RETURN_IF_ERROR(roll_back());
   GATEHOUSE_RETURN_IF_ERROR(input_->error);
   GATEHOUSE_RETURN_IF_ERROR(update_sightings());
-  std::set<std::string> missing;
-  std::set<std::string> omitted;
-  Result<std::string> text = render_source(declared_, *input_, &missing, &omitted);
-  if (!text.ok()) return text.status();
-  for (const std::string& name : missing) {
-    if (missing_.contains(name)) continue;
-    LOG_WARN(context_.logger, "a template uses a missing key, which is rendered as empty",
-             {"template", declared_.source}, {"error", describe_missing(declared_, name)});
+  Result<Rendering> rendering = render_source(declared_, *input_);
+  if (!rendering.ok()) return rendering.status();
+  for (const auto& [service, why] : rendering->shortages) rendering->warnings.insert(why.message());
+  for (const std::string& warning : rendering->warnings) {
+    if (warnings_.contains(warning)) continue;
+    LOG_WARN(context_.logger, "a template lacks instances", {"template", declared_.source},
+             {"error", warning});
   }
-  missing_ = std::move(missing);
-  for (const std::string& service : omitted) {
-    if (omitted_.contains(service)) continue;
-    LOG_WARN(context_.logger, "a template omits nested instances", {"template", declared_.source},
-             {"error", describe_omission(service)});
-  }
-  omitted_ = std::move(omitted);
+  warnings_ = rendering->warnings;
+  remember_instances(*rendering);
+  GATEHOUSE_RETURN_IF_ERROR(make_up_for_shortages(*rendering));
   Result<Destination> found =
       Destination::find(declared_.destination, declared_.mode, destination_);
   if (!found.ok()) return found.status();
   destination_ = *std::move(found);
-  if (!destination_->holds(*text)) text_ = *std::move(text);
+  if (!destination_->holds(rendering->text)) text_ = std::move(rendering->text);
   return Status();
+}
+
+void RenderedFile::remember_instances(const Rendering& rendering) {
+  Input::Services services;
+  for (const std::string& name : declared_.services) {
+    if (declared_.min_instances == 0 || input_->all_services) break;
+    const Input::Services& from =
+        rendering.shortages.contains(name) ? last_instances_ : input_->services;
+    if (from.contains(name)) services[name] = from.at(name);
+  }
+  if (std::exchange(last_instances_, services) == services) return;
+  if (const Status saved = save_last_instances(declared_.destination, services); !saved.ok()) {
+    LOG_WARN_LIMITED(context_.logger, "failed to record the instances that a file is rendered from",
+                     {"file", declared_.destination}, {"error", saved.message()});
+  }
+}
+
+Status RenderedFile::make_up_for_shortages(Rendering& rendering) {
+  if (rendering.shortages.empty()) return {};
+  Input input = *input_;
+  for (const auto& [service, why] : rendering.shortages) {
+    if (!last_instances_.contains(service)) return why.with_context(declared_.source);
+    input.services[service] = last_instances_.at(service);
+  }
+  Result<Rendering> again = render_source(declared_, input);
+  if (!again.ok()) return again.status();
+  const Status& first = rendering.shortages.begin()->second;
+  if (!again->shortages.empty()) return first.with_context(declared_.source);
+  shortage_ = not_found(first.message() + "; the file keeps its last instances");
+  rendering.text = std::move(again->text);
+  return {};
 }
 
 // Fails if the file was rendered from a prefix that is lost.
@@ -152,16 +180,17 @@ void RenderedFile::end_pass() {
   if (changed()) destination_->discard();
   text_.reset();
   destination_left_ = file_state(declared_.destination);
-  if (!status_.ok() && status_.message() != reported_.message()) {
+  const Status& outcome = status_.ok() ? shortage_ : status_;
+  if (!outcome.ok() && outcome.message() != reported_.message()) {
     LOG_ERROR(context_.logger,
               "failed to bring a file up to date with its template; will try again",
-              {"file", declared_.destination}, {"error", status_.message()});
-  } else if (status_.ok() && !reported_.ok()) {
+              {"file", declared_.destination}, {"error", outcome.message()});
+  } else if (outcome.ok() && !reported_.ok()) {
     LOG_INFO(context_.logger, "a file is up to date again", {"file", declared_.destination});
   }
-  reported_ = status_;
-  if (context_.on_pass) context_.on_pass(declared_.destination, status_);
-  context_.metrics.current.with({declared_.destination}).set(status_.ok() ? 1 : 0);
+  reported_ = outcome;
+  if (context_.on_pass) context_.on_pass(declared_.destination, outcome);
+  context_.metrics.current.with({declared_.destination}).set(outcome.ok() ? 1 : 0);
 }
 
 }  // namespace gatehouse::templates

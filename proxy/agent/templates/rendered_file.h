@@ -5,6 +5,7 @@
 //   .FILE.rollback  the previous text, while the installed one is not accepted yet
 //   .FILE.reload    a reload is pending
 //   .FILE.origin    see sighting.h
+//   .FILE.instances see last_instances.h
 //
 // Thread: the executor's, which waits for the disk.
 #pragma once
@@ -75,6 +76,9 @@ class RenderedFile {
 
  private:
   Status try_render();
+  // Renders the text with the last instances of each service that has too few.
+  Status make_up_for_shortages(Rendering& rendering);
+  void remember_instances(const Rendering& rendering);
   Status update_sightings();
   Status mark_reload_pending() const;
 
@@ -85,8 +89,8 @@ class RenderedFile {
   std::optional<std::string> text_;         // of the pass, if it differs from the file
   std::optional<Destination> destination_;  // of the pass
   FileState destination_left_;              // by the last pass
-  std::set<std::string> missing_;           // keys that the log has named
-  std::set<std::string> omitted_;           // services that it has named
+  std::set<std::string> warnings_;          // that the log has
+  Input::Services last_instances_;
   FileState source_seen_;
   FileState source_read_;
   bool outdated_ = false;         // something has changed since render()
@@ -94,6 +98,7 @@ class RenderedFile {
   uint64_t last_change_ms_ = 0;
   bool sightings_unsaved_ = false;
   Status status_;
+  Status shortage_;  // the file is written all the same, but is not current
   Status reported_;
 };
 

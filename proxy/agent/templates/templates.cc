@@ -6,12 +6,15 @@
 
 namespace gatehouse::templates {
 
-Templates::Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry)
+Templates::Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry,
+                     FailingFiles& failing)
     : upstream_(upstream),
       options_(std::move(options)),
       metrics_(registry),
+      failing_(failing),
       context_{thread_[0], commands_, metrics_, upstream.logger(),
                [this](const std::string& destination, const Status& status) {
+                 failing_.set(destination, !status.ok());
                  const MutexLock lock(mutex_);
                  results_[destination] = status;
                }} {}
@@ -27,6 +30,7 @@ void Templates::declare(const std::vector<TemplateDeclaration>& declared) {
     if (std::count(wanted.begin(), wanted.end(), group.second.declared) > 0) return false;
     thread_[0].post([this, removed = group.second.declared] {
       files_.erase(removed.front().destination);
+      for (const TemplateDeclaration& each : removed) failing_.set(each.destination, false);
       const MutexLock lock(mutex_);
       for (const TemplateDeclaration& each : removed) results_.erase(each.destination);
     });

@@ -20,6 +20,7 @@
 #include "common/loop/child_processes.h"
 #include "common/loop/loop_threads.h"
 #include "common/metrics/metrics.h"
+#include "proxy/agent/templates/failing_files.h"
 #include "proxy/agent/templates/file_group.h"
 #include "proxy/agent/templates/input_feed.h"
 #include "proxy/upstream/upstream.h"
@@ -31,7 +32,8 @@ class Templates {
   using Options = InputFeed::Options;
 
   // What is referred to outlives it.
-  Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry);
+  Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry,
+            FailingFiles& failing);
   ~Templates();
 
   // All that is declared, in place of what was before. The file of a template that goes stays.
@@ -53,6 +55,7 @@ class Templates {
   upstream::Upstream& upstream_;
   Options options_;
   const Metrics metrics_;
+  FailingFiles& failing_;
   mutable Mutex mutex_;
   std::map<std::string, Status> results_ GUARDED_BY(mutex_);  // of the last pass, by destination
   loop::LoopThreads thread_{"templates", 1};

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "proxy/agent/checks/redirect.h"
 #include "tests/common/sim/executor.h"
 #include "tests/common/sim/memory_network.h"
 #include "tests/proxy/agent/fake_commands.h"
@@ -95,6 +96,53 @@ TEST_F(CheckTest, ByHttp) {
   EXPECT_EQ(get("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n"), "10.0.0.1:80: HTTP 404");
   EXPECT_EQ(get(""), "10.0.0.1:80: no answer in time");
   EXPECT_EQ(took_ms_, 700u);
+}
+
+TEST_F(CheckTest, FollowsRedirectsOnItsHost) {
+  const auto redirect = [](const std::string& location) {
+    return "HTTP/1.1 302 Found\r\nlocation: " + location + "\r\ncontent-length: 0\r\n\r\n";
+  };
+  std::string answer = "HTTP/1.1 503 Down\r\ncontent-length: 0\r\n\r\n";
+  std::unique_ptr<Answering> other;
+  network_.listen("10.0.0.1:81", sim_, [&](std::unique_ptr<env::ByteStream> stream) {
+    other = std::make_unique<Answering>(std::move(stream), answer);
+  });
+  EXPECT_EQ(get(redirect("http://10.0.0.1:81/status")), "10.0.0.1:81: HTTP 503");
+  EXPECT_TRUE(other->received.starts_with("GET /status ")) << other->received;
+  answer = "HTTP/1.1 204 No Content\r\n\r\n";
+  EXPECT_EQ(get(redirect("http://10.0.0.1:81/status")), "");
+  EXPECT_TRUE(get(redirect("/healthz")).starts_with("10.0.0.1:80: HTTP 302: too many redirects"));
+  EXPECT_NE(get(redirect("http://login.example/")).find("another host"), std::string::npos);
+  EXPECT_EQ(check({.kind = CheckOptions::Kind::kHttp, .path = "/", .statuses = {{200, 399}}}), "");
+}
+
+TEST(FollowRedirect, StaysOnTheHost) {
+  const HttpTarget plain{"10.0.0.1:8080", "", "/a/b?q"};
+  const HttpTarget named{"10.0.0.1:8080", "Web.example", "/"};
+  struct Case {
+    const HttpTarget& from;
+    const char* location;
+    const char* expected;
+  };
+  for (const Case& c : {
+           Case{plain, "/c?d=http://e#f", "10.0.0.1:8080  /c?d=http://e"},
+           Case{plain, "c/", "10.0.0.1:8080  /a/c/"},
+           Case{plain, "../c", "10.0.0.1:8080  /c"},
+           Case{plain, "?r", "10.0.0.1:8080  /a/b?r"},
+           Case{plain, "HTTP://10.0.0.1:8080", "10.0.0.1:8080 10.0.0.1:8080 /"},
+           Case{plain, "//10.0.0.1/c", "10.0.0.1:80 10.0.0.1 /c"},
+           Case{named, "http://web.example/c", "10.0.0.1:8080 web.example /c"},
+           Case{named, "http://web.example:81/c", "10.0.0.1:81 web.example:81 /c"},
+           Case{plain, "http://10.0.0.2:8080/", "refused"},
+           Case{plain, "http://10.0.0.1:8080@other/", "refused"},
+           Case{plain, "https://10.0.0.1:8080/", "refused"},
+           Case{plain, "/a b", "refused"},
+           Case{plain, "", "refused"},
+       }) {
+    const Result<HttpTarget> to = follow_redirect(c.from, /*tls=*/false, c.location);
+    EXPECT_EQ(to.ok() ? to->address + ' ' + to->authority + ' ' + to->path : "refused", c.expected)
+        << c.location;
+  }
 }
 
 TEST_F(CheckTest, ByGrpcEndsInTime) {

@@ -139,6 +139,31 @@ TEST_F(DeclarationTest, ChecksInAWord) {
   EXPECT_EQ(services_[3].checks[0].interval_ms, 1000u);
 }
 
+TEST_F(DeclarationTest, AWordMayHaveAnArgumentAsInTheFlag) {
+  const auto checks_of = [this](const std::string& check) {
+    read("services: [{name: a, port: 1, check: " + check + "}]");
+    return services_.empty() ? std::vector<CheckOptions>() : services_[0].checks;
+  };
+  for (const auto& [word, mapping] :
+       {std::pair("'http:/healthz'", "{http: /healthz}"),
+        {"'https://localhost:2/a'", "{http: 'https://localhost:2/a'}"},
+        {"'grpc:shop.Cart'", "{grpc: shop.Cart}"},
+        {"'ttl:30s'", "{ttl: 30s}"}}) {
+    EXPECT_EQ(checks_of(word).size(), 1U) << word;
+    EXPECT_EQ(checks_of(word), checks_of(mapping)) << word;
+  }
+  for (const char* word : {"'http:healthz'", "'ttl:30'", "ttl", "'grpc:9090'", "'tcp:1'", "ping"}) {
+    EXPECT_THAT(checks_of(word), IsEmpty()) << word;
+  }
+}
+
+TEST_F(DeclarationTest, LocalhostMeansThisHost) {
+  read(
+      "services: [{name: a, port: 1, address: LocalHost}, {name: b, port: 1, address: 127.0.0.1}]");
+  EXPECT_EQ(services_.at(0).address, "");
+  EXPECT_EQ(services_.at(1).address, "127.0.0.1");
+}
+
 TEST_F(DeclarationTest, WrongEntriesLeaveTheOthers) {
   read(R"(services:
   - {name: first, port: 1}

@@ -187,6 +187,33 @@ TEST_F(DeclaredFilesTest, StayIfTheirSavedCopyIsInLatin1) {
   EXPECT_EQ(log_.count("a.yaml:1: not UTF-8"), 1U);
 }
 
+TEST_F(DeclaredFilesTest, WithAnotherEndingAreReportedUnlessTheyAreSetAside) {
+  for (const char* name : {"a.conf", "b", "c.yaml.txt", "d.yaml.dpkg-old", "e.bak", "f.conf~"}) {
+    write(std::string("services.d/") + name, "services: [{name: a, port: 1}]");
+  }
+  write("services.d/web.mustache", "{{#services.web}}{{/services.web}}");
+  start();
+  look(3);
+  EXPECT_THAT(names_, IsEmpty());
+  EXPECT_EQ(log_.count("is ignored because its name does not end in .yaml"), 3U);
+  EXPECT_EQ(read_declared(sources_).rejected.size(), 3U);
+}
+
+TEST_F(DeclaredFilesTest, StayIfTheirSavedCopyHasAStrictTemplate) {
+  const std::string path = (directory_ / "services.d/a.yaml").string();
+  const std::string text = "templates: [{source: /a, destination: /b, keys: /c, strict: true}]";
+  write("services.d/a.yaml", text);
+  sources_.dry_run = true;  // the files need not belong to root
+  ASSERT_TRUE(LastValid((directory_ / "copies").string()).save(path, {text, true}).ok());
+  size_t templates = 0;
+  files_.emplace(
+      sim_, sources_, log_.logger(),
+      [&](const Declared& declared) { templates = declared.templates.size(); },
+      (directory_ / "copies").string());
+  EXPECT_EQ(templates, 1U);
+  EXPECT_EQ(log_.count("templates[0].strict: unknown key"), 1U);
+}
+
 TEST_F(DeclaredFilesTest, WithAMistakeChangeNothing) {
   write("services.d/a.yaml", "services: [{name: a, port: 1}, {name: b}]\n");
   write("services.d/c.yaml", "services: [{name: c, port: 1}]\n");

@@ -58,8 +58,9 @@ Finding ours(Finding found) {
   return found;
 }
 
-Facts::Rival rival(const std::string& host, const std::string& owner, bool lingering = false) {
-  return {{.host = host, .owner = owner}, lingering};
+Facts::Rival rival(const std::string& host, const std::string& owner, bool lingering = false,
+                   uint16_t port = 80) {
+  return {{.host = host, .port = port, .owner = owner}, lingering};
 }
 
 std::string text_of(const std::vector<Step>& steps) {
@@ -200,6 +201,8 @@ TEST(Reconcile, ChoosesTheName) {
       {"a clone", {}, {.rival = rival(kThere, "a.fra")}, kDisplaced},
       {"a clone that has stopped", {}, {.rival = rival(kThere, "a.fra", true)}, "a"},
       {"the previous process", {}, {.rival = rival(kHere, "a.fra")}, "a"},
+      {"a second proxy of this host", {}, {.rival = rival(kHere, "a.fra", false, 81)}, kDisplaced},
+      {"a process that has stopped", {}, {.rival = rival(kHere, "a.fra", true, 81)}, "a"},
       {"the same short name", {}, {.rival = rival(kThere, "a.ams", true)}, "a-fra"},
       {"a kept clone", {60}, {.findings = {marker("/web/a", kThere)}}, kDisplaced},
       {"ignored without the field", {}, {.findings = {marker("/web/a", kThere)}}, "a"},
@@ -216,6 +219,10 @@ TEST(Reconcile, ChoosesTheName) {
        {.name = kDisplaced},
        {.state = healthy, .findings = {record("/web/a", kThere)}},
        kDisplaced},
+      {"the holder has turned out to be the previous process",
+       {.name = kDisplaced},
+       {.state = healthy, .findings = {ours(record("/web/a", kHere, web(0, 81)))}},
+       "a"},
       {"the holder is failing or drained",
        {.name = kDisplaced},
        {.state = healthy, .findings = {{.key = "-status/web/a"}}},

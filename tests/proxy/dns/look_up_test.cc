@@ -419,6 +419,25 @@ TEST_F(LookUp, SubsetsCoverALargeService) {
   }
 }
 
+TEST_F(LookUp, ARegisteredInstanceBelongsOnlyToItsOwnService) {
+  const auto registered = [](const std::string& host, const std::string& more = "") {
+    return R"({"host":")" + host + R"(","priority":10,"weight":100,"ttl":5)" + more + '}';
+  };
+  serve({{"/skydns/local/cluster/db/a", registered("10.0.0.1"), 7},
+         {"/skydns/local/cluster/db/staging/b", registered("10.0.0.2"), 7},
+         {"/skydns/local/cluster/db/staging/kept", registered("10.0.0.3", R"(,"keep":60)")},
+         {"/skydns/local/cluster/db/east/leased", R"({"host":"10.0.0.4"})", 8},
+         {"/skydns/local/cluster/db/east/written", registered("10.0.0.5")},
+         {"/skydns/local/cluster/web/staging/c", registered("10.0.0.6"), 7}});
+  using ::testing::EndsWith;
+  EXPECT_THAT(answers("db.cluster.local", Type::kA),
+              UnorderedElementsAre(EndsWith(".1"), EndsWith(".4"), EndsWith(".5")));
+  EXPECT_THAT(answers("staging.db.cluster.local", Type::kA), SizeIs(2));
+  EXPECT_THAT(answers("b.staging.db.cluster.local", Type::kA), SizeIs(1));
+  EXPECT_THAT(answers("staging.*.cluster.local", Type::kA), SizeIs(3));
+  EXPECT_THAT(answers("web.cluster.local", Type::kA), IsEmpty());
+}
+
 TEST_F(LookUp, ALargeNestedServiceHidesNothing) {
   std::vector<Written> pairs = many_instances(1500, "db/admin");
   for (Written& pair : pairs) pair.value.insert(1, R"("group":"other",)");

@@ -1,4 +1,4 @@
-gatehouse_test(test_proxy_options SOURCES ignored_settings_test.cc options_test.cc route_options_test.cc DEPS proxy_options)
+gatehouse_test(test_proxy_options SOURCES data_directory_test.cc ignored_settings_test.cc options_test.cc route_options_test.cc DEPS proxy_options)
 if(TARGET test_proxy_options)
   target_compile_definitions(test_proxy_options PRIVATE
     GATEHOUSE_OPTIONS_PAGE="${CMAKE_SOURCE_DIR}/docs/reference/flags.md")

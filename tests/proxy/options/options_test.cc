@@ -44,7 +44,7 @@ void expect_defaults(const Options& o) {
   EXPECT_FALSE(o.client_tls.has_value());
   EXPECT_FALSE(o.auto_tls);
   EXPECT_EQ(o.self_signed_cert_validity_years, 1U);
-  EXPECT_EQ(o.data_dir, "default.proxy");
+  EXPECT_THAT(o.data_dir, ::testing::MatchesRegex("/.*/gatehouse-proxy/23790"));
   EXPECT_THAT(o.endpoints, ElementsAre("127.0.0.1:2379"));
   EXPECT_FALSE(o.endpoints_given);
   EXPECT_EQ(o.endpoints_auto_sync_interval, seconds(0));

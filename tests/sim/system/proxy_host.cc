@@ -122,10 +122,10 @@ void ProxyHost::render(const std::string& destination, const templates::Input& i
     source.append("{{#keys.").append(prefix).append("}}{{name}}={{{value}}} ");
     source.append("{{/keys.").append(prefix).append("}}|");
   }
-  const Result<std::string> text =
+  const Result<templates::Rendering> file =
       templates::render(source + "{{#services.web}}{{instance}}:{{port}} {{/services.web}}", input);
-  CHECK_MSG(text.ok(), text.status().to_string());
-  host.rendered_files_.push_back(*text);
+  CHECK_MSG(file.ok(), file.status().to_string());
+  host.rendered_files_.push_back(file->text);
 }
 
 void ProxyHost::start() {

@@ -2,12 +2,14 @@
 
 #include <gtest/gtest.h>
 
+#include "proxy/agent/templates/nested_instances.h"
+
 namespace gatehouse::templates {
 namespace {
 
 std::string rendered(const std::string& source, const Input& input = {}) {
-  const Result<std::string> text = render(source, input);
-  return text.ok() ? *text : "error: " + text.status().message();
+  const Result<Rendering> file = render(source, input);
+  return file.ok() ? file->text : "error: " + file.status().message();
 }
 
 TEST(Render, Services) {
@@ -87,12 +89,50 @@ TEST(Render, MistakesAreNamed) {
   EXPECT_EQ(rendered("{{>key.a}}"), "error: {{>key.a}} is a partial; partials are not supported");
 }
 
-TEST(Render, APrefixNeedsNoTrailingSlashAndMissingKeysAreListed) {
-  std::set<std::string> missing;
-  EXPECT_EQ(*render("{{key.pw}}{{key.wp}}{{key.n}}{{^key.n}}1{{/key.n}}", {.keys = {{"/pw", "x"}}},
-                    &missing),
-            "x1");
-  EXPECT_EQ(missing, std::set<std::string>{"key.wp"});
+TEST(Render, NeedsEveryKeyThatItDoesNotTestFor) {
+  const Input some{.keys = {{"/pw", "x"}}};
+  const Input none;
+  struct Case {
+    const char* source;
+    const Input& input;
+    const char* expected;
+  };
+  for (const Case& c : {
+           Case{"{{key.pw}}{{key.n}}{{^key.n}}1{{/key.n}}", some, "x1"},
+           Case{"{{key.wp}}", some, "{{key.wp}} names no key below /c;"},
+           Case{"a{{#key.n}}{{key.m}}{{/key.n}}", none, "a"},
+           Case{"{{#keys}}{{name}}{{/keys}}", none, "there is no key below /c;"},
+           Case{"{{#dirs}}{{name}}{{/dirs}}", none, "there is no key below /c;"},
+           Case{"a{{#keys}}{{name}}{{/keys}}{{^keys}}{{/keys}}", none, "a"},
+           Case{"a", none, "a"},
+       }) {
+    const Result<Rendering> file = render(c.source, c.input, {.keys = {"/c"}});
+    const std::string& message = file.status().message();
+    EXPECT_EQ(file.ok() ? file->text : message.substr(0, message.find(';') + 1), c.expected);
+  }
+}
+
+TEST(Render, Directories) {
+  for (const std::string slash : {"", "/"}) {
+    Input input;
+    for (const char* name : {"a/port", "a/x/k", "a/y/k", "a-b/port", "b.c/port", "leaf"}) {
+      input.keys[slash + name] = name;
+    }
+    EXPECT_EQ(rendered("{{#dirs}}{{name}}={{key.port}}{{^last}},{{/last}}{{/dirs}}", input),
+              "a-b=a-b/port,a=a/port,b.c=b.c/port");
+    EXPECT_EQ(rendered("{{#dirs}}{{#dirs}}{{name}}={{key.k}} {{/dirs}}{{/dirs}}", input),
+              "x=a/x/k y=a/y/k ");
+    EXPECT_EQ(rendered("{{#dirs.a}}{{#keys}}{{dir}}:{{name}} {{/keys}}{{/dirs.a}}", input),
+              "x:k y:k ");
+    EXPECT_TRUE(rendered("{{#dirs}}{{key.leaf}}{{/dirs}}", input)
+                    .starts_with("error: {{key.leaf}} names no key in " + slash + "a-b/"));
+  }
+}
+
+TEST(Render, NamesGosSyntax) {
+  for (const char* source : {"{{getv \"/a\"}}", "{{ .Key }}", "{{range gets}}{{end}}"}) {
+    EXPECT_TRUE(rendered(source).ends_with("not in Go's syntax")) << rendered(source);
+  }
 }
 
 TEST(Render, ASkippedSectionLeavesNoLine) {
@@ -112,9 +152,7 @@ TEST(Render, NestedInstancesAreRenderedOrReported) {
   Input all;
   all.add_all_services({{"db/a", record}, {"db/eu/rack/b", record}, {"mongodb/c", record}});
   const auto omits = [](const std::string& source, const Input& input) {
-    std::set<std::string> omitted;
-    EXPECT_TRUE(render(source, input, nullptr, &omitted).ok());
-    return omitted.contains("db");
+    return render(source, input)->warnings.contains(describe_omission("db"));
   };
   const std::string direct = "{{#services.db}}{{/services.db}}";
   const std::string nested = "{{#services.db/*}}{{instance}} {{/services.db/*}}";

@@ -28,13 +28,12 @@ class RenderedFileTest : public ::testing::Test {
   }
   ~RenderedFileTest() override { std::filesystem::remove_all(directory_); }
 
-  void restart(std::optional<uint32_t> mode = 0664, bool strict = false) {
+  void restart(std::optional<uint32_t> mode = 0664) {
     start({{.source = directory_ + "/in",
             .destination = directory_ + "/out",
             .mode = mode,
             .check = {"check", "{}"},
-            .reload = {"reload"},
-            .strict = strict}});
+            .reload = {"reload"}}});
   }
   void start(const std::vector<TemplateDeclaration>& declared) {
     commands_.started.clear();
@@ -204,15 +203,37 @@ TEST_F(RenderedFileTest, ANewFileIsClosedToOthersUnlessAModeIsDeclared) {
   }
 }
 
-TEST_F(RenderedFileTest, AMissingKeyWarnsOrFailsIfStrict) {
-  for (const bool strict : {true, false}) {
-    restart(0664, strict);
-    set_input({});
-    sim_.advance(20'000);
-    EXPECT_EQ(text(), strict ? "no file" : "a=");
-    EXPECT_EQ(current(), !strict);
-  }
-  EXPECT_EQ(log_.count("{{key.a}} names no key"), 2U);
+TEST_F(RenderedFileTest, StaysWhileAKeyIsMissing) {
+  set("1");
+  set_input({});
+  sim_.advance(20'000);
+  EXPECT_EQ(text(), "a=1");
+  EXPECT_FALSE(current());
+  EXPECT_EQ(log_.count("{{key.a}} names no key"), 1U);
+}
+
+TEST_F(RenderedFileTest, OnlyAServiceWithTooFewInstancesKeepsItsLastOnes) {
+  std::ofstream(directory_ + "/in")
+      << "{{#services}}{{#instances}}{{host}} {{/instances}}{{/services}}";
+  const TemplateDeclaration declared{.source = directory_ + "/in",
+                                     .destination = directory_ + "/out",
+                                     .services = {"api", "web"},
+                                     .min_instances = 1};
+  const auto deploy = [this](const std::string& api, const std::string& web) {
+    Input input{.services = {{"api", {}}, {"web", {{"w", R"({"host":")" + web + "\"}"}}}}};
+    if (!api.empty()) input.services["api"]["a"] = R"({"host":")" + api + "\"}";
+    set_input(input);
+    sim_.advance(3000);
+    return text() + (current() ? "current" : "");
+  };
+  start({declared});
+  EXPECT_EQ(deploy("", "w1"), "no file");
+  EXPECT_EQ(deploy("a1", "w1"), "a1 w1 current");
+  EXPECT_EQ(deploy("", "w2"), "a1 w2 ");
+  start({declared});
+  EXPECT_EQ(deploy("", "w3"), "a1 w3 ");
+  EXPECT_EQ(deploy("a2", "w3"), "a2 w3 current");
+  EXPECT_GT(log_.count("the service api has no records"), 0U);
 }
 
 TEST_F(RenderedFileTest, ACheckWithoutAPathSeesTheNewFileAndRollsItBack) {
