@@ -6,7 +6,7 @@
 
 #include "common/env/service.h"
 #include "etcd/errors.h"
-#include "proxy/dns/access_problem.h"
+#include "proxy/host/dns/access_problem.h"
 
 namespace gatehouse::proxy {
 namespace {

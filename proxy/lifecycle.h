@@ -24,7 +24,7 @@
 
 #include "common/env/watchdog.h"
 #include "common/loop/loop_threads.h"
-#include "proxy/agent/agent.h"
+#include "proxy/host/agent.h"
 #include "proxy/entrances.h"
 #include "proxy/upgrade/upgrader.h"
 

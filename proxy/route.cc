@@ -12,8 +12,8 @@
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
-#include "proxy/dns/access_problem.h"
-#include "proxy/dns/service_list.h"
+#include "proxy/host/dns/access_problem.h"
+#include "proxy/host/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/services/write.h"
 

@@ -10,7 +10,7 @@
 #include "common/base/result.h"
 #include "common/httpio/server.h"
 #include "common/tls/reloading_context.h"
-#include "proxy/agent/agent.h"
+#include "proxy/host/agent.h"
 #include "proxy/options/options.h"
 #include "proxy/process.h"
 #include "proxy/router.h"

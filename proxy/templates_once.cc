@@ -14,8 +14,8 @@
 #include "common/env/disk_file_system.h"
 #include "common/loop/child_processes.h"
 #include "common/loop/event_loop.h"
-#include "proxy/agent/templates/file_group.h"
-#include "proxy/agent/templates/input_feed.h"
+#include "proxy/host/templates/file_group.h"
+#include "proxy/host/templates/input_feed.h"
 #include "proxy/settings.h"
 
 namespace gatehouse::proxy {

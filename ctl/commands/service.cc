@@ -1,5 +1,5 @@
 // service add, list, drain, resume, remove, pass, fail: the services of this host, by the local API
-// of its proxy (proxy/agent/api.h).
+// of its proxy (proxy/host/api.h).
 #include <algorithm>
 #include <cctype>
 #include <chrono>

@@ -1,5 +1,5 @@
 // The guard of service drain --min-healthy, for a proxy that cannot apply its own
-// (proxy/agent/drain_guard.h).
+// (proxy/host/drain_guard.h).
 #pragma once
 
 #include <cstdint>

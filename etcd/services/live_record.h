@@ -32,13 +32,13 @@ struct LiveRecord {
   uint32_t weight = 100;  // among the records of its priority
   std::string text;
   uint32_t ttl_s = 300;
-  std::string group;  // see proxy/dns/directory.h
+  std::string group;  // see proxy/host/dns/directory.h
   bool mail = false;
   uint32_t target_strip = 0;  // labels to remove from the name that an address gets from its key
   std::vector<std::string> tags;
   std::map<std::string, std::string> meta;
   std::string owner;    // see records.h
-  uint32_t keep_s = 0;  // see proxy/kept/kept_instances.h
+  uint32_t keep_s = 0;  // see proxy/host/catalog/kept_instances.h
   // It has every field that a proxy always writes: priority, weight, ttl and, with a port, "Addr".
   bool in_proxys_form = false;
 };

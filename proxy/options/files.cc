@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/tls/faults.h"
-#include "proxy/agent/templates/render.h"
+#include "proxy/host/templates/render.h"
 
 namespace gatehouse::proxy {
 

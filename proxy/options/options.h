@@ -24,8 +24,8 @@
 #include "common/tls/options.h"
 #include "common/web/browsers.h"
 #include "etcd/usage/audit_options.h"
-#include "proxy/agent/declarations/declared_files.h"
-#include "proxy/dns/zones.h"
+#include "proxy/host/declarations/declared_files.h"
+#include "proxy/host/dns/zones.h"
 #include "proxy/limits/client_limits.h"
 #include "proxy/upstream/picker.h"
 

@@ -10,7 +10,7 @@
 #include "common/net/address.h"
 #include "common/otlp/options.h"
 #include "etcd/v2keys/prefix.h"
-#include "proxy/dns/name.h"
+#include "proxy/host/dns/name.h"
 
 namespace gatehouse::proxy {
 

@@ -4,7 +4,7 @@
 
 #include "common/base/version.h"
 #include "common/otlp/options.h"
-#include "proxy/agent/declarations/declaration.h"
+#include "proxy/host/declarations/declaration.h"
 #include "proxy/options/data_directory.h"
 #include "proxy/options/table.h"
 #include "proxy/options/translator.h"

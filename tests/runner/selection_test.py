@@ -56,7 +56,7 @@ class Selection(unittest.TestCase):
 
     def test_the_nearest_row_applies_even_to_a_deleted_file(self):
         self.check("member/backup/s3/gone.cc", "test_member_backup_s3 e2e/s3_client", "e2e/signals")
-        self.check("proxy/agent/templates/gone.cc", "test_proxy_templates e2e/templates", "e2e/fleet")
+        self.check("proxy/host/templates/gone.cc", "test_proxy_templates e2e/templates", "e2e/fleet")
 
     def test_every_test_covers_its_own_sources(self):
         for test in TESTS:

@@ -11,9 +11,9 @@
 #include "common/base/check.h"
 #include "common/base/utf8.h"
 #include "etcd/services/listing.h"
-#include "proxy/dns/look_up.h"
-#include "tests/proxy/dns/names_for_test.h"
-#include "tests/proxy/dns/response_text.h"
+#include "proxy/host/dns/look_up.h"
+#include "tests/proxy/host/dns/names_for_test.h"
+#include "tests/proxy/host/dns/response_text.h"
 
 namespace gatehouse::dns {
 namespace {

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "common/base/check.h"
-#include "proxy/agent/templates/last_instances.h"
-#include "proxy/agent/templates/sighting.h"
+#include "proxy/host/templates/last_instances.h"
+#include "proxy/host/catalog/sighting.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace gatehouse::templates;

@@ -5,8 +5,8 @@
 #include <set>
 #include <utility>
 
-#include "proxy/agent/declarations/record.h"
-#include "proxy/agent/templates/render.h"
+#include "proxy/host/declarations/record.h"
+#include "proxy/host/templates/render.h"
 #include "proxy/node.h"
 
 namespace gatehouse::system_sim {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "common/log/log.h"
-#include "proxy/agent/declarations/declared_files.h"
+#include "proxy/host/declarations/declared_files.h"
 #include "tests/common/sim/file_system.h"
 #include "tests/sim/system/kernel.h"
 #include "tests/sim/system/program.h"

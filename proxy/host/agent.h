@@ -1,0 +1,107 @@
+// Agent: what a proxy does for its host. It checks and registers the host's services, renders its
+// templates, and registers the proxy itself. No client request passes through it.
+//
+//   off duty ── begin() ──> on duty ── hand_over() ──> off duty
+//                              └────── withdraw() ───> finished
+//
+// Thread: the loop's, which is also the upstream's.
+#pragma once
+
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/unique_function.h"
+#include "common/debug/part.h"
+#include "common/log/log.h"
+#include "common/loop/child_processes.h"
+#include "common/loop/event_loop.h"
+#include "common/metrics/metrics.h"
+#include "common/net/tcp_dialer.h"
+#include "common/tls/reloading_context.h"
+#include "proxy/host/checks/tls_dialers.h"
+#include "proxy/host/declarations/store.h"
+#include "proxy/host/drain_guard.h"
+#include "proxy/host/registration/host_address.h"
+#include "proxy/host/registration/local_services.h"
+#include "proxy/host/templates/templates.h"
+#include "proxy/registration/registration.h"
+#include "proxy/registration/roster.h"
+#include "proxy/upstream/upstream.h"
+
+namespace gatehouse::agent {
+
+struct AgentOptions {
+  LocalServices::Options services;
+  std::string host_address;  // "": the one from which the members are reached
+  std::string key_namespace;
+  std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
+  const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
+  kept::Host* kept = nullptr;                                   // likewise
+  templates::FailingFiles* failing_files = nullptr;             // likewise; required
+};
+
+class Agent {
+ public:
+  // All references outlive it. It keeps `roster` current if it has `options.resolver`.
+  Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
+        metrics::Registry& registry, Catalog& catalog, registration::Roster& roster);
+
+  // May be called on any thread.
+  env::Executor& executor() const { return loop_; }
+
+  // `inherited` is empty, or the result of hand_over() in this or the previous process.
+  void begin(const std::string& inherited);
+  // On duty. Replaces all earlier declarations.
+  void declare(const Declared& declared);
+  // Deletes the records of a service or of kWholeHost, if enough other instances remain. After a
+  // success, they stay deleted until end_guard(), by when the drain should have been declared.
+  // `done` may be called at once.
+  void guard_drain(const std::string& id, uint64_t min_healthy, uint64_t deadline_ms,
+                   DrainGuard::Done done);
+  void end_guard(const std::string& id);
+  // Leaves the records and files in place for the next process, and returns what that needs.
+  std::string hand_over();
+  // Deregisters the host. `done` is called in a later turn.
+  void withdraw(UniqueFunction<void()> done);
+
+  void describe_services(debug::Part& part) const;
+  void describe_templates(debug::Part& part) const;
+  // An item for each error and warning about the declarations.
+  void describe_rejected(debug::Part& part) const;
+
+ private:
+  void on_address(const std::string& address);
+  void tick();
+
+  loop::EventLoop& loop_;
+  upstream::Upstream& upstream_;
+  const AgentOptions options_;
+  metrics::Registry& registry_;
+  Catalog& catalog_;
+  registration::Roster& roster_;
+  const log::Logger logger_ = upstream_.logger();
+  const Metrics metrics_{registry_};
+  // Each call may be sent twice: a surplus lease expires.
+  upstream::Target members_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
+  net::TcpDialer dialer_;
+  loop::ChildProcesses commands_{loop_};
+  TlsDialers tls_dialers_;
+  std::unique_ptr<LocalServices> services_;          // from begin() on
+  std::unique_ptr<templates::Templates> templates_;  // from the first template on
+  std::unique_ptr<registration::Registration> own_record_;
+  std::unique_ptr<templates::PrefixSet> proxy_records_;
+  std::list<DrainGuard> guards_;
+  std::vector<std::string> problems_;
+  bool on_duty_ = false;
+  bool registers_ = false;  // it has a service or a group
+  uint64_t seen_connection_ = 0;
+  uint64_t seen_resumes_ = 0;
+  env::Timer tick_timer_{loop_, [this] { tick(); }};
+  std::string address_ = options_.host_address;
+  std::optional<HostAddress> host_address_;  // once it is needed, unless it is configured
+};
+
+}  // namespace gatehouse::agent

@@ -1,0 +1,48 @@
+// Input: the keys and service records that a template is rendered from.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "common/base/status.h"
+#include "proxy/host/catalog/sighting.h"
+
+namespace gatehouse::templates {
+
+struct Input {
+  using Values = std::map<std::string, std::string>;  // by what follows a prefix in the key
+  using Services = std::map<std::string, Values>;     // by name: the records of its instances
+
+  // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
+  // so that "/a" and "/b/" must produce the same names. Unless `raw`, "/a" excludes "/ab".
+  void add_keys(const std::string& prefix, const Values& values, bool layered, bool raw = false);
+  // The keys of one of `prefixes`, regardless of overrides.
+  const Values& keys_of(const std::string& prefix) const {
+    return prefixes.size() == 1 ? keys : prefixes.at(prefix);
+  }
+  // After all add_keys(): warns if one of `values` was selected by no prefix.
+  void note_exclusions(const std::string& prefix, const Values& values);
+  // Takes every record below the services' domain: "db/admin/x" is the instance x of admin.db.
+  void add_all_services(const Values& records);
+
+  Values keys;                             // of all prefixes, merged
+  std::map<std::string, Values> prefixes;  // the same, separately; a sole prefix has no copy
+  Services services;
+  bool all_services = false;               // a name that is not in `services` has no instances
+  std::vector<std::string> tags;           // instances without all of them are omitted
+  bool is_sample = false;                  // for validation: no selection of services is empty
+  std::map<std::string, std::string> exclusions;  // a warning for each prefix that excludes keys
+  Status error;  // why these are not being updated; only a refusal, not an outage
+  std::string host_name;
+  std::string host_address;  // empty while it is unknown
+  Sightings sightings;
+  int64_t modified = 0;  // the revision of the last known change
+};
+
+using Inputs = std::map<std::string, Input>;  // by destination
+
+// Whether the key `prefix` + `rest` is selected without raw-prefixes: "/a" excludes "/ab".
+bool is_below(const std::string& prefix, const std::string& rest);
+
+}  // namespace gatehouse::templates

@@ -1,0 +1,71 @@
+// Templates: the files of this host that are rendered from keys and services.
+//
+// Each group of templates with one reload command has an InputFeed on the upstream's loop, which
+// sends copies to a FileGroup on a separate thread that may wait for the disk.
+//
+// A file is left alone until all its inputs have been listed: a proxy that starts while the members
+// are away empties nothing.
+//
+// Thread: the upstream's loop.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/base/mutex.h"
+#include "common/debug/part.h"
+#include "common/env/lifetime.h"
+#include "common/loop/child_processes.h"
+#include "common/loop/loop_threads.h"
+#include "common/metrics/metrics.h"
+#include "proxy/host/templates/failing_files.h"
+#include "proxy/host/templates/file_group.h"
+#include "proxy/host/templates/input_feed.h"
+#include "proxy/upstream/upstream.h"
+
+namespace gatehouse::templates {
+
+class Templates {
+ public:
+  using Options = InputFeed::Options;
+
+  // What is referred to outlives it.
+  Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry,
+            FailingFiles& failing);
+  ~Templates();
+
+  // All that is declared, in place of what was before. The file of a template that goes stays.
+  void declare(const std::vector<TemplateDeclaration>& declared);
+
+  void set_host_address(const std::string& address);
+  // An item for each template.
+  void describe(debug::Part& part) const;
+
+ private:
+  struct Group {
+    std::vector<TemplateDeclaration> declared;
+    std::optional<InputFeed> feed;  // once the saved sightings have been read
+    env::Lifetime lifetime;
+  };
+
+  void add_group(const std::vector<TemplateDeclaration>& declared);
+
+  upstream::Upstream& upstream_;
+  Options options_;
+  const Metrics metrics_;
+  FailingFiles& failing_;
+  mutable Mutex mutex_;
+  std::map<std::string, Status> results_ GUARDED_BY(mutex_);  // of the last pass, by destination
+  loop::LoopThreads thread_{"templates", 1};
+
+  // Of that thread.
+  loop::ChildProcesses commands_{thread_[0]};
+  const RenderedFile::Context context_;
+  std::map<std::string, FileGroup> files_;  // by first destination
+
+  std::map<std::string, Group> groups_;  // likewise
+};
+
+}  // namespace gatehouse::templates
