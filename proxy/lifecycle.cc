@@ -6,7 +6,6 @@
 
 #include "common/env/service.h"
 #include "etcd/errors.h"
-#include "proxy/host/dns/access_problem.h"
 
 namespace gatehouse::proxy {
 namespace {
@@ -15,7 +14,7 @@ namespace {
 constexpr uint64_t kRestartGraceMs = 250;
 // After an upgrade's grace period, for the final status of the streams to reach their clients.
 constexpr uint64_t kFinalDrainMs = 1000;
-constexpr uint64_t kCatalogReloadMs = 500;
+constexpr uint64_t kReloadMs = 500;
 // Units that need names start after the proxy, but a missing cluster must not block the boot.
 constexpr uint64_t kAwaitDnsMs = 10'000;
 constexpr uint64_t kAwaitDnsPollMs = 20;
@@ -59,7 +58,7 @@ Status Lifecycle::prepare(const std::function<Status()>& listen) {
 void Lifecycle::serve() {
   parts_.inheritance.sockets.take_over();
   resume_duties(inherited_duties_);
-  parts_.process.catalog->open([this](agent::Declared declared) {
+  parts_.process.declarations->open([this](agent::Declared declared) {
     declared_ = std::move(declared);
     declare();
   });
@@ -67,7 +66,7 @@ void Lifecycle::serve() {
   owns_service_ = true;
   if (parts_.inheritance.predecessor) {
     parts_.inheritance.predecessor->report_serving();
-    follow_catalog();
+    follow_declarations();
   } else {
     ready_by_ms_ = parts_.loop.now_ms() + kAwaitDnsMs;
     await_dns();
@@ -79,17 +78,14 @@ void Lifecycle::serve() {
 
 void Lifecycle::await_dns() {
   if (state_ != State::kServing) return;
-  bool resolves = true;
+  Status resolves;
   parts_.threads.run_on(0, [&] {
-    if (dns::Server* const server = router(0).dns_server()) resolves = server->ready();
+    if (dns::Server* const server = dns_server()) resolves = server->readiness();
   });
-  if (!resolves && parts_.loop.now_ms() < ready_by_ms_) return ready_timer_.arm(kAwaitDnsPollMs);
-  if (!resolves) {
-    const std::string problem = dns::access_problem(parts_.routes.front()->mirrors);
+  if (!resolves.ok()) {
+    if (parts_.loop.now_ms() < ready_by_ms_) return ready_timer_.arm(kAwaitDnsPollMs);
     LOG_WARN(parts_.process.logger,
-             problem.empty()
-                 ? "reporting readiness although DNS queries fail: the records have not been loaded"
-                 : "reporting readiness although DNS queries fail: " + problem);
+             "reporting readiness although DNS queries fail: " + resolves.message());
   }
   notify("READY=1");
 }
@@ -130,14 +126,14 @@ void Lifecycle::declare() {
 }
 
 // While two processes overlap, either may serve a request that adds or drains a service.
-void Lifecycle::follow_catalog() {
+void Lifecycle::follow_declarations() {
   overlap_until_ms_ = parts_.loop.now_ms() + drain_timeout_ms_ + 2 * kFinalDrainMs;
-  catalog_timer_.arm(kCatalogReloadMs);
+  reload_timer_.arm(kReloadMs);
 }
 
-void Lifecycle::reload_catalog() {
-  parts_.process.catalog->reload();
-  if (parts_.loop.now_ms() < overlap_until_ms_) catalog_timer_.arm(kCatalogReloadMs);
+void Lifecycle::reload_declarations() {
+  parts_.process.declarations->reload();
+  if (parts_.loop.now_ms() < overlap_until_ms_) reload_timer_.arm(kReloadMs);
 }
 
 void Lifecycle::on_replaced(pid_t successor) {
@@ -145,7 +141,7 @@ void Lifecycle::on_replaced(pid_t successor) {
   owns_service_ = false;
   watchdog_.reset();
   parts_.inheritance.sockets.hand_over();
-  follow_catalog();
+  follow_declarations();
   release();
   retire(drain_timeout_ms_, std::min(drain_timeout_ms_, kFinalDrainMs));
 }
@@ -177,8 +173,8 @@ void Lifecycle::release() {
 void Lifecycle::retire(uint64_t grace_ms, uint64_t then_drain_ms) {
   state_ = State::kRetiring;
   parts_.entrances.retire(pending_step());
-  parts_.threads[0].post([&first = router(0), done = pending_step()] {
-    first.dns_server() == nullptr ? done() : first.dns_server()->retire(done);
+  parts_.threads[0].post([this, done = pending_step()] {
+    dns_server() == nullptr ? done() : dns_server()->retire(done);
   });
   drain_after_grace_ms_ = then_drain_ms;
   waves_before_drain_ = grace_ms / kWaveIntervalMs;
@@ -202,9 +198,9 @@ void Lifecycle::drain(uint64_t deadline_ms) {
   parts_.process.shutting_down = true;
   parts_.process.health.shut_down();
   for (size_t i = 0; i < parts_.threads.size(); ++i) {
-    parts_.threads[i].post([&each = router(i)] {
+    parts_.threads[i].post([this, i, &each = router(i)] {
       each.end_lasting_calls(etcd::errors::kStopped.status());
-      if (each.dns_server() != nullptr) each.dns_server()->close();
+      if (i == 0 && dns_server() != nullptr) dns_server()->close();
     });
   }
   if (before == State::kServing) parts_.entrances.retire(pending_step());

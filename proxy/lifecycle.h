@@ -67,8 +67,8 @@ class Lifecycle final : private upgrade::Upgrader::Host {
 
   void await_dns();
   void declare();
-  void follow_catalog();
-  void reload_catalog();
+  void follow_declarations();
+  void reload_declarations();
   void release();
   void retire(uint64_t grace_ms, uint64_t then_drain_ms);
   void next_wave();
@@ -77,6 +77,8 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   void log_notify_failure(const Status& status) const;
   // The loop stops once every callback from here has been called, on any thread.
   std::function<void()> pending_step();
+  // On the first loop. May be null.
+  dns::Server* dns_server() const { return parts_.agent ? parts_.agent->dns() : nullptr; }
   Router& router(size_t loop) const { return parts_.router_on(parts_.threads[loop]); }
 
   const Parts parts_;
@@ -94,7 +96,7 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   uint64_t ready_by_ms_ = 0;
   env::Timer ready_timer_{parts_.loop, [this] { await_dns(); }};
   env::Timer grace_timer_{parts_.loop, [this] { next_wave(); }};
-  env::Timer catalog_timer_{parts_.loop, [this] { reload_catalog(); }};
+  env::Timer reload_timer_{parts_.loop, [this] { reload_declarations(); }};
   std::optional<env::Watchdog> watchdog_;
 };
 

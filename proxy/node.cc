@@ -52,12 +52,6 @@ class Node::Routers {
   }
   // From the first loop's thread: it has what a proxy has only once.
   Router& first() { return *routers_.front(); }
-  // Waits for that thread.
-  Result<net::Address> listen_for_dns(const net::Address& address, const dns::Zones& zones) {
-    Result<net::Address> bound = address;
-    threads_.run_on(0, [&] { bound = first().listen_for_dns(address, zones); });
-    return bound;
-  }
   // That of the loop that asks.
   Router& on(const env::Executor& executor) {
     size_t i = 0;
@@ -91,7 +85,9 @@ Node::~Node() {
   if (!threads_) return;
   threads_->run_on(0, [this] {
     agent_pages_.clear();
+    process_.agent = nullptr;
     agent_.reset();
+    dns_records_.reset();
   });
 }
 
@@ -117,7 +113,7 @@ Status Node::load() {
                     {"version"})
       .with({kVersion})
       .set(1);
-  process_.catalog.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
+  process_.declarations.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
                            logger_);
   process_.browsers = options_.browsers;
   for (const Options::Route& route : options_.routes) {
@@ -151,14 +147,14 @@ Status Node::start() {
 }
 
 void Node::create_agent() {
-  CHECK(threads_ && process_.catalog && routes_.back()->name.empty());
+  CHECK(threads_ && process_.declarations && routes_.back()->name.empty());
   loop::EventLoop& first = (*threads_)[0];
   agent::AgentOptions options = agent_options(options_);
-  options.kept = &routers_->first().kept_host();
   options.failing_files = &process_.failing_files;
   options.member_tls = routes_.back()->member_tls.get();
-  agent_ = std::make_unique<agent::Agent>(first, routers_->first().members(routes_.size() - 1),
-                                          std::move(options), process_.registry, *process_.catalog,
+  host_cluster_.emplace(routers_->first().members(routes_.size() - 1));
+  agent_ = std::make_unique<agent::Agent>(first, *host_cluster_, std::move(options),
+                                          process_.registry, *process_.declarations,
                                           routes_.back()->registered);
   process_.agent = agent_.get();
   const auto add_page = [&](std::string_view name, auto describe) {
@@ -167,13 +163,19 @@ void Node::create_agent() {
   };
   add_page(kServicesPage, &agent::Agent::describe_services);
   add_page(kDeclarationsPage, &agent::Agent::describe_rejected);
+  add_page(kKeptPage, &agent::Agent::describe_kept);
   add_page(kTemplatesPage, &agent::Agent::describe_templates);
 }
 
 Status Node::open_dns() {
   if (!options_.dns_address) return Status();
   const dns::Zones zones = dns_zones(options_);
-  const Result<net::Address> bound = routers_->listen_for_dns(*options_.dns_address, zones);
+  CHECK(threads_ && agent_);
+  Result<net::Address> bound = *options_.dns_address;
+  threads_->run_on(0, [&] {
+    dns_records_ = std::make_unique<MirroredRecords>(agent_->executor(), routes_.back()->mirrors);
+    bound = agent_->listen_for_dns(*bound, zones, *dns_records_, process_.sockets);
+  });
   if (!bound.ok()) return bound.status();
   LOG_INFO(logger_, "listening for DNS queries", {"address", bound->to_string()},
            {"keys", zones.prefix});

@@ -9,7 +9,9 @@
 #include <string>
 
 #include "common/env/file_system.h"
+#include "proxy/host_cluster.h"
 #include "proxy/lifecycle.h"
+#include "proxy/mirrored_records.h"
 
 namespace gatehouse::proxy {
 
@@ -54,7 +56,9 @@ class Node {
   std::unique_ptr<tls::ReloadingContext> client_tls_;  // null for clear text
   std::optional<loop::LoopThreads> threads_;
   std::unique_ptr<Routers> routers_;
-  // Both belong to the first loop.
+  // These four belong to the first loop.
+  std::optional<HostCluster> host_cluster_;
+  std::unique_ptr<MirroredRecords> dns_records_;
   std::unique_ptr<agent::Agent> agent_;
   std::vector<std::unique_ptr<debug::Pages::Source>> agent_pages_;
   std::optional<Entrances> entrances_;

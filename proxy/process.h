@@ -36,7 +36,7 @@ struct Process {
   debug::Pages pages{debug_pages()};
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any
-  std::optional<agent::Catalog> catalog;              // there before the first request
+  std::optional<agent::Store> declarations;           // there before the first request
   agent::Agent* agent = nullptr;                      // likewise, unless there are no endpoints
   templates::FailingFiles failing_files;
   env::BackgroundThreads background;                  // converts large REST responses

@@ -12,9 +12,10 @@
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
-#include "proxy/host/dns/access_problem.h"
+#include "proxy/host/agent.h"
 #include "proxy/host/dns/service_list.h"
 #include "proxy/key_space/confined.h"
+#include "proxy/mirrored_records.h"
 #include "proxy/services/write.h"
 
 namespace gatehouse::proxy {
@@ -99,7 +100,7 @@ std::vector<std::string> other_problems(const Shared& shared) {
   }
   const auto list = shared.mirrors.list();
   for (const auto& each : *list) {
-    if (each->automatic() || shared.mirrors.serves_dns(*each)) continue;
+    if (each->automatic() || shared.mirrors.is_internal(*each)) continue;
     if (each->state() != mirror::State::kDenied) continue;
     problems.emplace_back("mirror ")
         .append(each->whole() ? "\"\"" : each->prefix())
@@ -169,7 +170,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                      return dialer_for(address, http_tls_);
                    }),
       admin_{upstream_, http_dialer_, shared.process.shutting_down,
-             [&shared] { return dns::access_problem(shared.mirrors); },
+             [&shared] { return dns_access_problem(shared.mirrors); },
              [&shared] { return other_problems(shared); }} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
@@ -233,8 +234,10 @@ void Route::show() {
     part.add("keep_alives", keep_alives_.waiting());
     part.add("held_calls", upstream_.calls_held());
     part.add("rest_calls", local_.calls_in_flight());
-    if (dns_) {
-      part.add("dns_connections", dns_->connections()).add("dns_lease_calls", dns_->lease_calls());
+    const agent::Agent* const agent = shared_.process.agent;
+    if (!shared_.name.empty() || agent == nullptr || &agent->executor() != &loop_) return;
+    if (const dns::Server* const dns = agent->dns()) {
+      part.add("dns_connections", dns->connections()).add("dns_lease_calls", dns->lease_calls());
     }
   });
   add(kWatchersPage, [this](debug::Part& part) { from_mirrors_.watch.tell(part); });
@@ -252,24 +255,6 @@ void Route::end_waiting_calls() {
     waiting_calls_.end_all(etcd::errors::kStopped.status());
   });
   waiting_calls_timer_->arm(kWaitingCallGraceMs);
-}
-
-kept::Host& Route::kept_host() {
-  CHECK(options_.host_services.has_value());
-  if (!kept_) {
-    kept_.emplace(loop_, own_reads_, instances_dialer_,
-                  options_.key_namespace + options_.host_services->prefix, shared_.registry,
-                  shared_.logger);
-    sources_.push_back(shared_.process.pages.add(
-        kKeptPage, options_.name, loop_, [this](debug::Part& part) { kept_->describe(part); }));
-  }
-  return *kept_;
-}
-
-Result<net::Address> Route::listen_for_dns(const net::Address& address, dns::Zones zones) {
-  dns_ = std::make_unique<dns::Server>(loop_, std::move(zones), shared_.mirrors, upstream_,
-                                       kept_host(), shared_.registry);
-  return dns_->listen(address, shared_.process.sockets);
 }
 
 std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& stream) {
@@ -293,17 +278,17 @@ std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStr
   if (!options_.host_services) return nullptr;
   const bool anonymous = !shared_.account && !shared_.voucher;
   return agent::start_api(
-      stream, {loop_, local(), *shared_.process.catalog, shared_.process.agent,
+      stream, {loop_, local(), *shared_.process.declarations, shared_.process.agent,
                *options_.host_services, anonymous ? agent::Trust::kInOutage : agent::Trust::kNone});
 }
 
 std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& stream) {
-  if (!options_.host_services || !shared_.process.catalog) return nullptr;
+  if (!options_.host_services || !shared_.process.declarations) return nullptr;
   agent::ApiOptions services = *options_.host_services;
   services.prefix.insert(0, options_.key_namespace);
   const http::RequestHead& head = stream.request();
   if (web::path_of(head).starts_with("/local/")) {
-    return agent::start_api(stream, {loop_, as_proxy_, *shared_.process.catalog,
+    return agent::start_api(stream, {loop_, as_proxy_, *shared_.process.declarations,
                                      shared_.process.agent, services, agent::Trust::kAlways});
   }
   if (web::path_of(head) == "/debug/services") {

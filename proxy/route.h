@@ -31,7 +31,6 @@
 #include "proxy/admin/admin.h"
 #include "proxy/host/api.h"
 #include "proxy/call_log.h"
-#include "proxy/host/dns/server.h"
 #include "proxy/identity/voucher.h"
 #include "proxy/key_space/key_space.h"
 #include "proxy/locks/certificate_locks.h"
@@ -138,12 +137,6 @@ class Route {
     upstream_.set_endpoints(endpoints);
   }
 
-  // Answers DNS from now on, until it is destroyed. Once, on one loop of several.
-  Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones);
-  // On one loop of several, and only of the route without a name.
-  kept::Host& kept_host();
-  dns::Server* dns_server() { return dns_.get(); }  // null on the other loops
-
  private:
   void show();
   etcd::ListingSource listing_source() { return {local(), shared_.process.background}; }
@@ -187,10 +180,6 @@ class Route {
   upstream::PreferredDialer http_dialer_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
-  upstream::Target own_reads_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
-  net::TcpDialer instances_dialer_{loop_, {.timeout_ms = 60'000}};  // the probes time out earlier
-  std::optional<kept::Host> kept_;
-  std::unique_ptr<dns::Server> dns_;
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };
 

@@ -72,14 +72,6 @@ class Router {
     for (const auto& route : routes_) route->end_waiting_calls();
   }
 
-  // That of the route without a name, or null.
-  dns::Server* dns_server() { return others_ ? others_->dns_server() : nullptr; }
-  // As the route without a name, which there is.
-  kept::Host& kept_host() { return others_->kept_host(); }
-  Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones) {
-    return others_->listen_for_dns(address, std::move(zones));
-  }
-
  private:
   // What it takes to identify and authorize the callers of one route.
   struct RouteAccess {

@@ -121,10 +121,10 @@ mirror::MirrorsOptions mirrors_options(const Destination& destination) {
 
 // DNS has its own mirror even within a wider one, which other keys can push over the limit.
 void add_dns_mirror(const Options& options, mirror::MirrorsOptions& mirrors) {
-  mirrors.dns_prefix = dns_zones(options).prefix + '/';
-  mirrors.dns_public = options.dns.is_public;
-  if (std::ranges::count(mirrors.prefixes, mirrors.dns_prefix) == 0) {
-    mirrors.prefixes.push_back(mirrors.dns_prefix);
+  mirrors.internal_prefix = dns_zones(options).prefix + '/';
+  mirrors.internal_is_public = options.dns.is_public;
+  if (std::ranges::count(mirrors.prefixes, mirrors.internal_prefix) == 0) {
+    mirrors.prefixes.push_back(mirrors.internal_prefix);
   }
 }
 
@@ -207,6 +207,8 @@ agent::AgentOptions agent_options(const Options& options) {
                        .metrics_address = metrics_address_of(options)},
           .host_address = options.services_address,
           .key_namespace = options.key_namespace,
+          // Rendering takes several times the memory of its input.
+          .max_input_bytes = options.mirror_max_bytes / 4,
           .resolver = options.resolver_prefix.empty()
                           ? std::nullopt
                           : std::optional(registration_options(options))};
@@ -217,7 +219,7 @@ size_t max_body_bytes(const Options& options) {
 }
 
 dns::Zones dns_zones(const Options& options) {
-  return {options.dns.names, options.key_namespace + options.dns.prefix, options.dns.is_public};
+  return {options.dns.names, options.key_namespace + options.dns.prefix};
 }
 
 httpio::HttpServerOptions server_options(const Options& options) {

@@ -16,6 +16,8 @@
 #include "common/loop/event_loop.h"
 #include "proxy/host/templates/file_group.h"
 #include "proxy/host/templates/input_feed.h"
+#include "proxy/host/templates/origin_file.h"
+#include "proxy/host_cluster.h"
 #include "proxy/settings.h"
 
 namespace gatehouse::proxy {
@@ -44,7 +46,7 @@ Result<TemplateList> select_templates(const TemplateList& declared, const std::s
   return not_found("the template " + wanted + " is not declared; use one of: all" + known);
 }
 
-Result<templates::Inputs> read_template_inputs(Options options, const TemplateList& selected,
+Result<templates::Snapshots> read_template_inputs(Options options, const TemplateList& selected,
                                                const templates::Sightings& saved = {}) {
   if (options.nowhere()) return invalid_argument("templates need --endpoints");
   options.routes.clear();
@@ -63,26 +65,26 @@ Result<templates::Inputs> read_template_inputs(Options options, const TemplateLi
   const templates::InputFeed::Options where{
       options.key_namespace, dns_zones(options).prefix, options.services_domain,
       service_sources(options).host_name, options.services_address};
-  templates::Inputs inputs;
+  templates::Snapshots snapshots;
   std::string host_address = options.services_address;
   // The address may be found after the keys, or never. Templates that do not use it need not wait.
   const auto stop_if_complete = [&] {
-    if (inputs.empty()) return;
-    for (auto& [destination, input] : inputs) input.host_address = host_address;
     const auto renders = [&](const templates::TemplateDeclaration& each) {
-      const auto input = inputs.find(each.destination);
-      return input != inputs.end() && templates::render_source(each, input->second).ok();
+      const templates::Snapshot& snapshot = snapshots.at(each.destination);
+      return snapshot.error.ok() && templates::render_source(each, snapshot.input()).ok();
     };
+    if (snapshots.empty()) return;
     if (!host_address.empty() || std::ranges::all_of(selected, renders)) loop.stop();
   };
-  templates::InputFeed feed(route.members(), where, selected, saved, [&](templates::Inputs all) {
-    inputs.merge(all);
-    stop_if_complete();
-  });
-  upstream::Target members(route.members(),
-                           {.repeat = upstream::Repeat::kUntilAnswered, .own = true});
+  HostCluster cluster(route.members());
+  catalog::MemoryLimit limit(agent_options(options).max_input_bytes);
+  const templates::InputFeed feed(cluster, limit, where, selected, saved,
+                                  [&](templates::Snapshots all) {
+                                    snapshots.merge(all);
+                                    stop_if_complete();
+                                  });
   const agent::HostAddress host(
-      loop, members, [&] { return route.members().endpoints(); },
+      loop, cluster, [&] { return cluster.endpoints(); },
       [&](const std::string& address) {
         if (host_address.empty()) host_address = address;
         stop_if_complete();
@@ -90,14 +92,22 @@ Result<templates::Inputs> read_template_inputs(Options options, const TemplateLi
   env::Timer deadline(loop, [&] { loop.stop(); });
   deadline.arm(kReadTimeoutS * 1000);
   loop.run();
-  if (inputs.size() == selected.size()) return inputs;
+  for (auto& [destination, snapshot] : snapshots) {
+    snapshot.input = [without_address = snapshot.input, host_address] {
+      templates::Input input = without_address();
+      input.host_address = host_address;
+      return input;
+    };
+  }
+  if (!snapshots.empty()) return snapshots;
   return unavailable("could not read the keys within " + std::to_string(kReadTimeoutS) +
                      " s; check --endpoints and --user");
 }
 
 Result<templates::Rendering> render_with_warnings(const templates::TemplateDeclaration& declared,
-                                                  const templates::Input& input) {
-  GATEHOUSE_RETURN_IF_ERROR(input.error);
+                                                  const templates::Snapshot& snapshot) {
+  GATEHOUSE_RETURN_IF_ERROR(snapshot.error);
+  const templates::Input input = snapshot.input();
   const auto warn = [&](const std::string& warning) {
     print_diagnostic("warning: " + declared.source + ": " + warning);
   };
@@ -107,9 +117,9 @@ Result<templates::Rendering> render_with_warnings(const templates::TemplateDecla
   return rendering;
 }
 
-Status print_template(const templates::TemplateDeclaration& declared, const templates::Input& input,
+Status print_template(const templates::TemplateDeclaration& declared, const templates::Snapshot& snapshot,
                       bool with_heading) {
-  Result<templates::Rendering> rendering = render_with_warnings(declared, input);
+  Result<templates::Rendering> rendering = render_with_warnings(declared, snapshot);
   if (!rendering.ok()) return rendering.status();
   if (!rendering->shortages.empty()) return rendering->shortages.begin()->second;
   std::string& text = rendering->text;
@@ -119,7 +129,7 @@ Status print_template(const templates::TemplateDeclaration& declared, const temp
 }
 
 // Runs one pass for each group of files. Returns whether all are current.
-bool write_templates(const TemplateList& selected, const templates::Inputs& inputs) {
+bool write_templates(const TemplateList& selected, const templates::Snapshots& inputs) {
   loop::EventLoop loop;
   loop::ChildProcesses commands(loop);
   metrics::Registry registry;
@@ -132,14 +142,13 @@ bool write_templates(const TemplateList& selected, const templates::Inputs& inpu
   const templates::RenderedFile::Context context{loop, commands, metrics, log::Logger(), on_pass};
   std::list<templates::FileGroup> groups;
   for (TemplateList& group : templates::group_by_reload(selected)) {
-    templates::Inputs own;
     for (templates::TemplateDeclaration& each : group) {
       each.reload.clear();
       each.wait_ms = each.max_wait_ms = 0;
-      own[each.destination] = inputs.at(each.destination);
-      static_cast<void>(render_with_warnings(each, own[each.destination]));  // the pass reports it
+      // For the warnings. The pass reports an error.
+      static_cast<void>(render_with_warnings(each, inputs.at(each.destination)));
     }
-    groups.emplace_back(context, group).set_inputs(std::move(own));
+    groups.emplace_back(context, group).set_snapshots(inputs);
   }
   loop.run();
   std::erase_if(results, [](const auto& result) { return result.second.ok(); });
@@ -162,7 +171,7 @@ int render_templates(Options options) {
   }
   templates::Sightings saved;
   for (const auto& each : *selected) saved.merge(templates::load_sightings(each.destination));
-  const Result<templates::Inputs> inputs =
+  const Result<templates::Snapshots> inputs =
       read_template_inputs(std::move(options), *selected, saved);
   if (!inputs.ok()) {
     print_diagnostic(inputs.status().message());
@@ -178,7 +187,7 @@ int dry_run_templates(Options options) {
   for (const std::string& error : declared.rejected) print_diagnostic(error);
   const Result<TemplateList> selected =
       select_templates(declared.templates, options.dry_run_template);
-  const Result<templates::Inputs> inputs =
+  const Result<templates::Snapshots> inputs =
       selected.ok() ? read_template_inputs(std::move(options), *selected) : selected.status();
   if (!inputs.ok()) {
     print_diagnostic(inputs.status().message());

@@ -1,3 +1,5 @@
+add_subdirectory(catalog)
+add_subdirectory(dns)
 add_subdirectory(declarations)
 add_subdirectory(checks)
 add_subdirectory(registration)
@@ -5,5 +7,5 @@ add_subdirectory(templates)
 
 gatehouse_library(proxy_agent COLD
   SOURCES agent.cc api.cc drain_guard.cc
-  DEPS etcd_access proxy_host_records proxy_registration proxy_templates proxy_upstream
+  DEPS etcd_access proxy_dns proxy_host_records proxy_registration proxy_templates
   PRIVATE_DEPS common_codec common_web etcd_gateway proxy_dns_message)

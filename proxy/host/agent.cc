@@ -23,31 +23,41 @@ int64_t first_expiry(const tls::ReloadingContext& context) {
 
 }  // namespace
 
-Agent::Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
-             metrics::Registry& registry, Catalog& catalog, registration::Roster& roster)
+Agent::Agent(loop::EventLoop& loop, catalog::Cluster& cluster, AgentOptions options,
+             metrics::Registry& registry, Store& store, registration::Roster& roster)
     : loop_(loop),
-      upstream_(upstream),
+      cluster_(cluster),
       options_(std::move(options)),
       registry_(registry),
-      catalog_(catalog),
+      store_(store),
       roster_(roster),
       dialer_(loop, {.timeout_ms = kDialTimeoutMs}),
       tls_dialers_(loop, kDialTimeoutMs, logger_) {}
+
+Result<net::Address> Agent::listen_for_dns(const net::Address& address, dns::Zones zones,
+                                           catalog::RecordSource& records,
+                                           loop::ListeningSockets* sockets) {
+  dns_ = std::make_unique<dns::Server>(loop_, std::move(zones), records, cluster_, kept_, registry_);
+  return dns_->listen(address, sockets);
+}
 
 void Agent::begin(const std::string& inherited) {
   on_duty_ = true;
   services_.reset();  // first, because it removes its metrics
   services_ = std::make_unique<LocalServices>(
-      loop_, members_, dialer_, commands_, options_.services, metrics_, logger_,
-      CheckSupport{std::bind_front(&TlsDialers::make, &tls_dialers_), &catalog_.heartbeats()});
+      loop_, cluster_, dialer_, commands_, options_.services, metrics_, logger_,
+      CheckSupport{std::bind_front(&TlsDialers::make, &tls_dialers_), &store_.heartbeats()});
   services_->set_host_address(address_);
   services_->take_over(inherited);
   if (!options_.resolver) return;
-  proxy_records_ = std::make_unique<templates::PrefixSet>(
-      upstream_, templates::PrefixSet::Copies{{options_.resolver->prefix + '/', {}}},
-      [this](const auto& copies) { roster_.set(copies.begin()->second.values); });
+  const std::string prefix = options_.resolver->prefix + '/';
+  proxy_records_ = std::make_unique<catalog::PrefixSet>(
+      cluster_, input_limit_, catalog::PrefixSet::Copies{{prefix, {}}},
+      [this, prefix](const auto& copies) {
+        roster_.set(catalog::values_of(copies.at(prefix).pairs, prefix));
+      });
   own_record_ =
-      std::make_unique<registration::Registration>(upstream_, *options_.resolver, logger_);
+      std::make_unique<registration::Registration>(loop_, cluster_, *options_.resolver, logger_);
 }
 
 void Agent::declare(const Declared& declared) {
@@ -57,7 +67,7 @@ void Agent::declare(const Declared& declared) {
   if (address_.empty() && !host_address_ &&
       (registers_ || !declared.templates.empty() || options_.services.has_files)) {
     host_address_.emplace(
-        loop_, members_, [this] { return upstream_.endpoints(); },
+        loop_, cluster_, [this] { return cluster_.endpoints(); },
         [this](const std::string& address) { on_address(address); });
   }
   if (registers_ && !tick_timer_.armed()) tick();
@@ -66,10 +76,10 @@ void Agent::declare(const Declared& declared) {
   if (std::exchange(seen_resumes_, declared.resumes) != declared.resumes) services_->verify();
   if (!templates_ && !declared.templates.empty()) {
     templates_ = std::make_unique<templates::Templates>(
-        upstream_,
+        cluster_, input_limit_,
         templates::Templates::Options{options_.key_namespace, options_.services.prefix,
                                       options_.services.domain, options_.services.host_name,
-                                      address_, options_.kept},
+                                      address_, &kept_},
         registry_, *options_.failing_files);
   }
   if (templates_) templates_->declare(declared.templates);
@@ -101,7 +111,7 @@ void Agent::guard_drain(const std::string& id, uint64_t min_healthy, uint64_t de
   const auto is_leftover = [this](const std::string& key, int64_t lease) {
     return services_->is_leftover(key, lease);
   };
-  guards_.emplace_back(loop_, members_, options_.services.prefix, std::move(leaving), is_leftover,
+  guards_.emplace_back(loop_, cluster_, options_.services.prefix, std::move(leaving), is_leftover,
                        min_healthy, deadline_ms - now,
                        [this, id, done = std::move(done)](const Status& status) {
                          // A failed transaction may have deleted the records all the same.
@@ -151,11 +161,11 @@ void Agent::tick() {
   }
   for (const auto& [key, instance] : services_->instances()) {
     if (!on_duty_ || !instance.checks->expired()) continue;
-    catalog_.executor().post(
-        [&catalog = catalog_, service = instance.service] { catalog.remove_expired(service); });
+    store_.executor().post(
+        [&store = store_, service = instance.service] { store.remove_expired(service); });
   }
   // A new connection may lead to a restored cluster.
-  const uint64_t last = upstream_.last_connection();
+  const uint64_t last = cluster_.last_connection();
   if (std::exchange(seen_connection_, last) != last) services_->on_reconnected();
 }
 

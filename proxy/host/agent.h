@@ -1,10 +1,11 @@
-// Agent: what a proxy does for its host. It checks and registers the host's services, renders its
-// templates, and registers the proxy itself. No client request passes through it.
+// Agent: what a proxy does for its host. It checks and registers the host's services, answers DNS,
+// renders templates, and registers the proxy itself. It is a client of the proxy: it reaches the
+// members only through a catalog::Cluster, and no other client's request passes through it.
 //
 //   off duty ── begin() ──> on duty ── hand_over() ──> off duty
 //                              └────── withdraw() ───> finished
 //
-// Thread: the loop's, which is also the upstream's.
+// Thread: the loop's, which is also the cluster's executor.
 #pragma once
 
 #include <list>
@@ -23,13 +24,13 @@
 #include "common/tls/reloading_context.h"
 #include "proxy/host/checks/tls_dialers.h"
 #include "proxy/host/declarations/store.h"
+#include "proxy/host/dns/server.h"
 #include "proxy/host/drain_guard.h"
 #include "proxy/host/registration/host_address.h"
 #include "proxy/host/registration/local_services.h"
 #include "proxy/host/templates/templates.h"
 #include "proxy/registration/registration.h"
 #include "proxy/registration/roster.h"
-#include "proxy/upstream/upstream.h"
 
 namespace gatehouse::agent {
 
@@ -37,20 +38,26 @@ struct AgentOptions {
   LocalServices::Options services;
   std::string host_address;  // "": the one from which the members are reached
   std::string key_namespace;
+  size_t max_input_bytes = SIZE_MAX;  // of all templates together
   std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
   const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
-  kept::Host* kept = nullptr;                                   // likewise
   templates::FailingFiles* failing_files = nullptr;             // likewise; required
 };
 
 class Agent {
  public:
   // All references outlive it. It keeps `roster` current if it has `options.resolver`.
-  Agent(loop::EventLoop& loop, upstream::Upstream& upstream, AgentOptions options,
-        metrics::Registry& registry, Catalog& catalog, registration::Roster& roster);
+  Agent(loop::EventLoop& loop, catalog::Cluster& cluster, AgentOptions options,
+        metrics::Registry& registry, Store& store, registration::Roster& roster);
 
   // May be called on any thread.
   env::Executor& executor() const { return loop_; }
+
+  // At most once. `records` outlives the agent. See dns::Server::listen().
+  Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones,
+                                      catalog::RecordSource& records,
+                                      loop::ListeningSockets* sockets);
+  dns::Server* dns() const { return dns_.get(); }  // null without listen_for_dns()
 
   // `inherited` is empty, or the result of hand_over() in this or the previous process.
   void begin(const std::string& inherited);
@@ -68,6 +75,7 @@ class Agent {
   void withdraw(UniqueFunction<void()> done);
 
   void describe_services(debug::Part& part) const;
+  void describe_kept(debug::Part& part) const { kept_.describe(part); }
   void describe_templates(debug::Part& part) const;
   // An item for each error and warning about the declarations.
   void describe_rejected(debug::Part& part) const;
@@ -77,22 +85,23 @@ class Agent {
   void tick();
 
   loop::EventLoop& loop_;
-  upstream::Upstream& upstream_;
+  catalog::Cluster& cluster_;
   const AgentOptions options_;
   metrics::Registry& registry_;
-  Catalog& catalog_;
+  Store& store_;
   registration::Roster& roster_;
-  const log::Logger logger_ = upstream_.logger();
+  const log::Logger logger_ = cluster_.logger();
   const Metrics metrics_{registry_};
-  // Each call may be sent twice: a surplus lease expires.
-  upstream::Target members_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
   net::TcpDialer dialer_;
   loop::ChildProcesses commands_{loop_};
   TlsDialers tls_dialers_;
+  catalog::MemoryLimit input_limit_{options_.max_input_bytes};
+  catalog::KeptContext kept_{loop_, cluster_, dialer_, options_.services.prefix, registry_, logger_};
+  std::unique_ptr<dns::Server> dns_;
   std::unique_ptr<LocalServices> services_;          // from begin() on
   std::unique_ptr<templates::Templates> templates_;  // from the first template on
   std::unique_ptr<registration::Registration> own_record_;
-  std::unique_ptr<templates::PrefixSet> proxy_records_;
+  std::unique_ptr<catalog::PrefixSet> proxy_records_;
   std::list<DrainGuard> guards_;
   std::vector<std::string> problems_;
   bool on_duty_ = false;

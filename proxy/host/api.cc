@@ -48,12 +48,12 @@ struct Change {
   bool whole_host() const { return service.name.empty(); }
   bool is_heartbeat() const { return action == Action::kPass || action == Action::kFail; }
 
-  Status apply(Catalog& catalog) const {
-    if (action == Action::kAdd) return catalog.add(service, text);
-    if (action == Action::kRemove) return catalog.remove(service.id());
-    if (is_heartbeat()) return catalog.report(service.id(), heartbeat);
-    if (until_restart) return catalog.drain_until_restart(text);
-    return catalog.set_drained(id(), action == Action::kDrain, text);
+  Status apply(Store& store) const {
+    if (action == Action::kAdd) return store.add(service, text);
+    if (action == Action::kRemove) return store.remove(service.id());
+    if (is_heartbeat()) return store.report(service.id(), heartbeat);
+    if (until_restart) return store.drain_until_restart(text);
+    return store.set_drained(id(), action == Action::kDrain, text);
   }
 };
 
@@ -179,22 +179,22 @@ Result<Change> change_of(const http::RequestHead& head, const std::string& body,
       "/debug/services");
 }
 
-// An accepted request, on the catalog's executor.
+// An accepted request, on the store's executor.
 struct Job {
   void start() const {
-    if (change.min_healthy == 0) return answer(change.apply(context.catalog));
+    if (change.min_healthy == 0) return answer(change.apply(context.store));
     if (context.agent == nullptr) return answer(unavailable("not drained: there are no members"));
     context.agent->executor().post([job = *this] {
       job.context.agent->guard_drain(
           job.change.id(), job.change.min_healthy, job.deadline_ms, [job](const Status& status) {
-            job.context.catalog.executor().post([job, status] { job.on_guarded(status); });
+            job.context.store.executor().post([job, status] { job.on_guarded(status); });
           });
     });
   }
 
   void on_guarded(const Status& status) const {
     if (!status.ok()) return answer(status);
-    answer(change.apply(context.catalog));
+    answer(change.apply(context.store));
     context.agent->executor().post(
         [agent = context.agent, id = change.id()] { agent->end_guard(id); });
   }
@@ -203,8 +203,8 @@ struct Job {
     codec::JsonWriter json;
     json.begin_object();
     if (change.whole_host() || change.action == Change::Action::kDrain) {
-      const uint64_t up_ms = context.catalog.executor().now_ms() - context.catalog.started_ms();
-      json.field("host", context.catalog.host_name());
+      const uint64_t up_ms = context.store.executor().now_ms() - context.store.started_ms();
+      json.field("host", context.store.host_name());
       json.field("leftovers_ms", std::max(context.options.record_lifetime_ms, up_ms) - up_ms);
     }
     if (!change.whole_host()) {
@@ -238,16 +238,16 @@ class ApiRequest final : public http::StreamHandler {
 
   void on_body(std::string_view bytes) override {
     stream().consumed(bytes.size());
-    if (body_.size() + bytes.size() > Catalog::kMaxEntryBytes) {
+    if (body_.size() + bytes.size() > Store::kMaxEntryBytes) {
       return refuse(invalid_argument("a service is declared in at most " +
-                                     std::to_string(Catalog::kMaxEntryBytes) + " bytes"));
+                                     std::to_string(Store::kMaxEntryBytes) + " bytes"));
     }
     body_ += bytes;
   }
 
   void on_end(const http::Headers&) override {
     const Result<Change> change =
-        change_of(stream().request(), body_, context_.catalog.host_name());
+        change_of(stream().request(), body_, context_.store.host_name());
     if (!change.ok()) return refuse(change.status());
     change_ = *change;
     change_.heartbeat = {.passing = change_.action == Change::Action::kPass,
@@ -307,7 +307,7 @@ class ApiRequest final : public http::StreamHandler {
     const uint64_t now = context_.executor.now_ms();
     const etcd::Credentials credentials = etcd::credentials_of(stream());
     change_.heartbeat.sender = credentials.in_header() ? credentials.value : "";
-    const std::optional<Heartbeat> last = context_.catalog.heartbeats().find(change_.service.id());
+    const std::optional<Heartbeat> last = context_.store.heartbeats().find(change_.service.id());
     if (!last || last->sender != change_.heartbeat.sender) return authorize();
     change_.heartbeat.authorized_ms = last->authorized_ms;
     grace_.arm(kHeartbeatGraceMs);
@@ -338,8 +338,8 @@ class ApiRequest final : public http::StreamHandler {
     // A script may have saved the service's declaration just before this request.
     const bool needs_files =
         change_.action == Change::Action::kDrain || change_.action == Change::Action::kResume;
-    context_.catalog.executor().post([run, needs_files, &catalog = context_.catalog] {
-      needs_files ? catalog.when_current(run) : run();
+    context_.store.executor().post([run, needs_files, &store = context_.store] {
+      needs_files ? store.when_current(run) : run();
     });
   }
 

@@ -50,8 +50,8 @@ enum class Trust : uint8_t {
 struct ApiContext {
   env::Executor& executor;        // the stream's
   etcd::PasswordTarget& members;  // for calls with the client's credentials
-  Catalog& catalog;
-  Agent* agent;  // null without --endpoints. Tasks for it are posted from the catalog's executor
+  Store& store;
+  Agent* agent;  // null without --endpoints. Tasks for it are posted from the store's executor
   ApiOptions options;
   Trust trust;
 };

@@ -6,8 +6,8 @@
 namespace gatehouse::mirror {
 
 std::string_view state_name(State state) {
-  static constexpr std::array<std::string_view, 7> kNames{
-      "loading", "from disk", "DNS only", "serving", "guarded", "denied", "too large"};
+  static constexpr std::array<std::string_view, 6> kNames{
+      "loading", "from disk", "serving", "guarded", "denied", "too large"};
   return kNames[static_cast<size_t>(state)];
 }
 
@@ -16,7 +16,7 @@ State Condition::state() const {
   if (audience == Audience::kDenied) return State::kDenied;
   if (audience == Audience::kUnknown) return State::kLoading;
   if (audience == Audience::kAnyone) return listed() ? State::kServing : State::kFromDisk;
-  return listed() ? State::kGuarded : State::kDnsOnly;
+  return listed() ? State::kGuarded : State::kLoading;
 }
 
 bool Condition::valid() const {

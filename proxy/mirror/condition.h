@@ -22,7 +22,7 @@ enum class Contents : uint8_t {
 enum class Audience : uint8_t {
   kUnknown,  // nobody, until a member has answered the first check
   kDenied,   // nobody: the proxy may not read the range, or authentication may just have begun
-  kGuarded,  // clients that a member authorizes (services/authorizer.h), and public DNS
+  kGuarded,  // clients that a member authorizes (services/authorizer.h)
   kAnyone,   // the cluster has no authentication
 };
 
@@ -39,7 +39,6 @@ enum class Supply : uint8_t {
 enum class State : uint8_t {
   kLoading,
   kFromDisk,
-  kDnsOnly,
   kServing,
   kGuarded,
   kDenied,

@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view kMagic = "gatehouse-mirror";
 constexpr uint32_t kFormatVersion = 1;
 // A release that does not know this restriction must not read the file at all.
-constexpr uint32_t kDnsOnlyVersion = 2;
+constexpr uint32_t kInternalOnlyVersion = 2;
 constexpr uint64_t kStampAt = 20;
 constexpr uint64_t kStampBytes = 20;
 constexpr uint64_t kFramesAt = kStampAt + kStampBytes;
@@ -78,7 +78,7 @@ class Writer {
 Status write_all(env::File& file, const Copy& copy) {
   GATEHOUSE_RETURN_IF_ERROR(file.truncate(0));
   std::string begin(kMagic);
-  codec::append_little_endian(begin, copy.dns_only ? kDnsOnlyVersion : kFormatVersion);
+  codec::append_little_endian(begin, copy.internal_only ? kInternalOnlyVersion : kFormatVersion);
   begin += encode_stamp(copy.revision, copy.time_ms);
   GATEHOUSE_RETURN_IF_ERROR(file.write_at(0, begin));
   Writer writer(file);
@@ -145,8 +145,8 @@ class Loader {
     GATEHOUSE_RETURN_IF_ERROR(read(kStampAt));
     if (!std::string_view(payload_).starts_with(kMagic)) return damaged("not a mirror file");
     const auto version = codec::load_little_endian<uint32_t>(payload_.data() + kMagic.size());
-    copy.dns_only = version == kDnsOnlyVersion;
-    if (version != kFormatVersion && !copy.dns_only) {
+    copy.internal_only = version == kInternalOnlyVersion;
+    if (version != kFormatVersion && !copy.internal_only) {
       return damaged("written in version " + std::to_string(version) + " of the format, this is " +
                      std::to_string(kFormatVersion));
     }

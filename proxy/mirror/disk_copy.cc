@@ -71,14 +71,14 @@ void CopyDirectory::release() {
 }
 
 DiskCopy::DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Executor& executor,
-                   log::Logger logger, const Metrics& metrics, bool public_dns)
+                   log::Logger logger, const Metrics& metrics, bool is_public)
     : mirror_(mirror),
       feed_(feed),
       directory_(directory),
       executor_(executor),
       logger_(std::move(logger)),
       metrics_(metrics),
-      public_dns_(public_dns),
+      is_public_(is_public),
       path_(copy_path(directory.path(), mirror.prefix())),
       timer_(executor, [this] { look(); }),
       wake_(std::make_shared<Wake>(executor, [this] {
@@ -128,7 +128,7 @@ void DiskCopy::on_read(Result<Copy> copy) {
              {"error", copy.status().message()});
     return;
   }
-  dns_only_ = copy->dns_only && public_dns_;
+  internal_only_ = copy->internal_only && is_public_;
   const int64_t age_ms = directory_.now_ms() - copy->time_ms;
   if (age_ms < 0) {
     LOG_WARN(logger_,
@@ -158,7 +158,7 @@ void DiskCopy::submit(Work work) {
 bool DiskCopy::must_remove() const {
   const State state = mirror_.state();
   // A mirror that is too large is not checked, so authentication would go unnoticed.
-  return there_ && (state == State::kDenied || (state == State::kGuarded && !dns_only_) ||
+  return there_ && (state == State::kDenied || (state == State::kGuarded && !internal_only_) ||
                     state == State::kTooLarge || histories_lost_ != feed_.histories_lost());
 }
 
@@ -176,9 +176,9 @@ DiskCopy::Work DiskCopy::next_work(bool last) {
   }
   const uint64_t now = executor_.now_ms();
   const State state = mirror_.state();
-  const bool dns_only = public_dns_ && state == State::kGuarded;
-  if ((state != State::kServing && !dns_only) || (!last && now < next_write_ms_)) return {};
-  if (std::exchange(dns_only_, dns_only) != dns_only) written_changes_ = 0;
+  const bool internal_only = is_public_ && state == State::kGuarded;
+  if ((state != State::kServing && !internal_only) || (!last && now < next_write_ms_)) return {};
+  if (std::exchange(internal_only_, internal_only) != internal_only) written_changes_ = 0;
   there_ = true;
   histories_lost_ = feed_.histories_lost();
   if (std::exchange(written_changes_, mirror_.changes()) == mirror_.changes()) {
@@ -204,7 +204,7 @@ Copy DiskCopy::current() const {
           .revision = view->revision,
           .time_ms = directory_.now_ms() - age_ms,
           .history_id = mirror_.history_id(),
-          .dns_only = dns_only_};
+          .internal_only = internal_only_};
 }
 
 }  // namespace gatehouse::mirror

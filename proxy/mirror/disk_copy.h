@@ -1,7 +1,7 @@
 // DiskCopy: one mirror's file (copy_file.h). Reads it at the start and gives it to the feed; writes
 // it when the mirror has changed, at most once in kWriteMs, and when the proxy stops; removes it as
 // soon as the cluster has authentication or another history, or the mirror is dropped for its size.
-// Records that DNS serves publicly are saved with authentication too, but only for DNS.
+// A public mirror (MirrorsOptions) is saved with authentication too, but no client gets that copy.
 //
 // CopyDirectory: where the files are, and who reads and writes them: an executor that may block, so
 // that the loop that feeds the mirrors never does.
@@ -79,7 +79,7 @@ class DiskCopy {
 
   // All outlive it. The directory's worker runs as long.
   DiskCopy(Mirror& mirror, Feed& feed, CopyDirectory& directory, env::Executor& executor,
-           log::Logger logger, const Metrics& metrics, bool public_dns);
+           log::Logger logger, const Metrics& metrics, bool is_public);
   // Waits until all is written.
   ~DiskCopy();
   DiskCopy(const DiskCopy&) = delete;
@@ -104,8 +104,8 @@ class DiskCopy {
   env::Executor& executor_;
   const log::Logger logger_;
   const Metrics& metrics_;
-  const bool public_dns_;
-  bool dns_only_ = false;  // of the file
+  const bool is_public_;
+  bool internal_only_ = false;  // of the file
   const std::string path_;
   env::Lifetime lifetime_;
 

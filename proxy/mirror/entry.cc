@@ -70,4 +70,10 @@ void EntryRef::release() {
   std::free(const_cast<Entry*>(entry_));
 }
 
+EntryRef make_tombstone(std::string_view key, int64_t revision) {
+  std::string record;
+  etcd::append_key_value(record, {.key = key, .modified = revision});
+  return EntryRef::parse(record);
+}
+
 }  // namespace gatehouse::mirror

@@ -87,4 +87,7 @@ class EntryRef {
   const Entry* entry_ = nullptr;
 };
 
+// The encoded pair that a deletion event has.
+EntryRef make_tombstone(std::string_view key, int64_t revision);
+
 }  // namespace gatehouse::mirror

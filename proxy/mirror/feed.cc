@@ -131,8 +131,8 @@ bool Feed::on_page(std::string_view header, size_t bytes, size_t to_come) {
   learn(etcd::parse_header(header));
   listed_sources_.add_member(mirror_.member_id());
   // The cluster has authentication: the copy must not be served if this listing fails.
-  if (signed_in() && copy_ && !copy_->dns_only) copy_.reset();
-  if (!copy_ || !mirrors_.serves_dns(mirror_)) {
+  if (signed_in() && copy_ && !copy_->internal_only) copy_.reset();
+  if (!copy_ || !mirrors_.is_internal(mirror_)) {
     stop_serving_from_disk();
   } else if (mirror_.condition().contents == Contents::kSaved) {
     set(Audience::kGuarded);  // other clients now read from the members
@@ -159,8 +159,8 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   const Caller caller = listing_->caller();
   listing_.reset();
   mirror_.set_verified(listing_doubts_);
-  // Public DNS goes on from its disk copy without a gap. Others wait for the check below.
-  if (!mirrors_.options().dns_public) stop_serving_from_disk();
+  // A public mirror goes on from its disk copy without a gap. Others wait for the check below.
+  if (!mirrors_.options().internal_is_public) stop_serving_from_disk();
   set({Contents::kProven, mirror_.condition().audience, Supply::kInterrupted});
   verifier_->verify();
   end_check();
@@ -197,7 +197,7 @@ void Feed::on_list_failed(const Status& why) {
 
 void Feed::restore(Copy copy, uint64_t age_ms) {
   if (listed() || mirror_.state() == State::kDenied) return;
-  mirror_.set_saved_without_auth(!copy.dns_only);
+  mirror_.set_saved_without_auth(!copy.internal_only);
   copy_ = std::move(copy);
   if (mirror_.version() != 0) ask_version();  // a member answered before the copy was read
   copy_fresh_ms_ = static_cast<int64_t>(executor_.now_ms() - age_ms);
@@ -208,22 +208,22 @@ void Feed::restore(Copy copy, uint64_t age_ms) {
 
 void Feed::on_silence() {
   const bool heard = mirror_.cluster_id() != 0 || mirror_.version() != 0;
-  if (heard && !mirrors_.serves_dns(mirror_)) return;
+  if (heard && !mirrors_.is_internal(mirror_)) return;
   answer_from_disk();
   if (heard && mirror_.condition().contents == Contents::kSaved) set(Audience::kGuarded);
 }
 
 void Feed::answer_from_disk() {
   if (!copy_ || mirror_.state() == State::kFromDisk) return;
-  if (mirror_.state() == State::kDnsOnly)
-    return set(copy_->dns_only ? Audience::kGuarded : Audience::kAnyone);
+  if (mirror_.condition().contents == Contents::kSaved)
+    return set(copy_->internal_only ? Audience::kGuarded : Audience::kAnyone);
   if (mirror_.cluster_id() == 0) {
     mirror_.set_identity({copy_->cluster_id, copy_->member_id, 0, copy_->raft_term});
   }
   if (mirror_.version() == 0) mirror_.set_version(copy_->version);
   mirror_.store.reset(copy_->tree, copy_->revision);
   mirror_.set_fresh(copy_fresh_ms_);
-  set({Contents::kSaved, copy_->dns_only ? Audience::kGuarded : Audience::kAnyone});
+  set({Contents::kSaved, copy_->internal_only ? Audience::kGuarded : Audience::kAnyone});
   const auto age = static_cast<int64_t>(executor_.now_ms()) - copy_fresh_ms_;
   LOG_WARN(upstream_.logger(), "no member is reachable; serving serializable reads from disk",
            {"prefix", mirror_.prefix()}, {"revision", copy_->revision},

@@ -14,13 +14,13 @@
 //
 // While it lists anew or pauses the mirror keeps what it had, and serves it. What a proxy before
 // this one has left on disk is served, too, as long as there is no whole list and no member
-// answers. DNS has no member to turn to, so it uses that copy until the list is complete.
+// answers. The internal mirror keeps that copy until the list is complete.
 //
 // Once a second, one anonymous request for all feeds reads the cluster's revision (feed_check.cc).
 // The response shows how fresh the mirror is and whether the cluster was compacted, and a refusal
 // shows that authentication is on. The mirror then serves only authorized clients, and the request
 // is sent with credentials: for each configured mirror, and for all automatic ones together. A
-// mirror that only public DNS reads needs none of this promptly, and asks every kRestingCheckMs.
+// public mirror that no client uses needs none of this promptly, and asks every kRestingCheckMs.
 //
 // An automatic mirror that the proxy may not read borrows a client's credentials (loans.h). If it
 // needs a new list or watch while there is no loan, the feed stops for good (kRefused). So it does

@@ -50,12 +50,12 @@ void Feed::check() {
 bool Feed::needs_anonymous_access() {
   const MirrorsOptions& options = mirrors_.options();
   return mirror_.had_anonymous_client() ||
-         (mirrors_.serves_dns(mirror_) ? !options.dns_public : options.saved);
+         (mirrors_.is_internal(mirror_) ? !options.internal_is_public : options.saved);
 }
 
 bool Feed::can_skip_check() {
   const MirrorsOptions& options = mirrors_.options();
-  if (!mirrors_.serves_dns(mirror_) || !options.dns_public || options.max_stale_ms != 0) {
+  if (!mirrors_.is_internal(mirror_) || !options.internal_is_public || options.max_stale_ms != 0) {
     return false;
   }
   const uint64_t now = executor_.now_ms();

@@ -84,7 +84,7 @@ void Feed::on_lost_event() {
   if (mirror_.automatic()) {
     discard_contents();
   } else {
-    // Members answer its reads, but one stale record is better for DNS than no answer.
+    // Members answer its reads, but the internal mirror is of more use with one stale key than empty.
     mirror_.doubt();
     mirror_.note_quorum(executor_.now_ms());
     set(Supply::kList);

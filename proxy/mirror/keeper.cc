@@ -54,7 +54,7 @@ Keeper::Keeper(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& me
     const MirrorsOptions& options = mirrors_.options();
     kept.copy = std::make_unique<DiskCopy>(
         *mirror, *kept.feed, *copies, executor_, upstream_.logger(), metrics_,
-        options.dns_public && mirror->prefix() == options.dns_prefix);
+        options.internal_is_public && mirror->prefix() == options.internal_prefix);
   }
   timer_.arm(kLookMs);
 }
@@ -80,7 +80,7 @@ int64_t Keeper::Kept::balance() const {
 void Keeper::look() {
   timer_.arm(kLookMs);
   for (Kept& kept : kept_) observe(kept);
-  make_room_for_dns();
+  make_room_for_internal();
   if (!mirrors_.options().automatic) return;
   mirrors_.demand.next_period();
   mirrors_.demand.loans.expire(executor_.now_ms());
@@ -142,12 +142,12 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
 }
 
 // A feed checks its size only when it receives something, which an idle one may never do.
-void Keeper::make_room_for_dns() {
-  if (mirrors_.options().dns_prefix.empty()) return;
+void Keeper::make_room_for_internal() {
+  if (mirrors_.options().internal_prefix.empty()) return;
   while (true) {
     const Kept* largest = nullptr;
     for (const Kept& kept : kept_) {
-      if (kept.mirror->automatic() || mirrors_.serves_dns(*kept.mirror)) continue;
+      if (kept.mirror->automatic() || mirrors_.is_internal(*kept.mirror)) continue;
       if (largest == nullptr || kept.mirror->store.bytes() > largest->mirror->store.bytes()) {
         largest = &kept;
       }

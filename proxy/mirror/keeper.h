@@ -81,7 +81,7 @@ class Keeper {
   void review();
   void observe(Kept& kept);
   std::string_view reason_to_drop(const Kept& kept) const;  // "": none
-  void make_room_for_dns();
+  void make_room_for_internal();
   void make_room();
   // Returns false if the candidate has to be considered again, after a mirror has loaded.
   bool settle(const Demand::Candidate& candidate);

@@ -196,7 +196,7 @@ Mirror* MirrorList::find(const KeyRange& range) const {
 Mirrors::Mirrors(const MirrorsOptions& options) : demand(options.idle_ms), options_(options) {
   for (const std::string& prefix : options_.prefixes) {
     Mirror& mirror = *configured_.emplace_back(std::make_shared<Mirror>(Extent{prefix}));
-    if (serves_dns(mirror)) mirror.store.set_max_bytes(options_.max_bytes);
+    if (is_internal(mirror)) mirror.store.set_max_bytes(options_.max_bytes);
   }
   publish(configured_);
 }
@@ -280,7 +280,7 @@ size_t Mirrors::bytes() const {
 }
 
 size_t Mirrors::room_for(const Mirror& mirror) const {
-  if (serves_dns(mirror)) return options_.max_bytes;
+  if (is_internal(mirror)) return options_.max_bytes;
   size_t taken = 0;
   for (const auto& other : configured_) {
     if (other.get() != &mirror) taken += other->store.bytes();

@@ -321,9 +321,10 @@ struct MirrorsOptions {
   // Borrowed mirrors take watchers too. One that has to leave after its token has expired loses its
   // stream, which it would have kept at a member.
   bool borrow_for_watches = false;
-  // One of `prefixes`, or "". DNS cannot fall back on members, so other mirrors yield to this one.
-  std::string dns_prefix;
-  bool dns_public = false;
+  // One of `prefixes`, or "". The proxy reads this *internal* mirror itself, and cannot fall back on
+  // the members. So other mirrors yield their room to it, and it keeps old keys while it lists.
+  std::string internal_prefix;
+  bool internal_is_public = false;  // it is read, and saved, even with authentication
   bool saved = false;  // there is a --mirror-dir
 };
 
@@ -372,11 +373,11 @@ class Mirrors {
   }
 
   size_t bytes() const;
-  bool serves_dns(const Mirror& mirror) const {
-    return !mirror.automatic() && !mirror.whole() && mirror.prefix() == options_.dns_prefix;
+  bool is_internal(const Mirror& mirror) const {
+    return !mirror.automatic() && !mirror.whole() && mirror.prefix() == options_.internal_prefix;
   }
   // The bytes that the other configured mirrors leave, which all automatic ones have to share. The
-  // mirror of DNS may have all of max_bytes.
+  // internal mirror may have all of max_bytes.
   size_t room_for(const Mirror& mirror) const;
   void suspect();
   void doubt();

@@ -351,10 +351,4 @@ int64_t Store::compacted() const {
   return compacted_;
 }
 
-EntryRef make_tombstone(std::string_view key, int64_t revision) {
-  std::string record;
-  etcd::append_key_value(record, {.key = key, .modified = revision});
-  return EntryRef::parse(record);
-}
-
 }  // namespace gatehouse::mirror

@@ -225,7 +225,4 @@ class Store {
       0;  // the least that can be read, where that is more than oldest_
 };
 
-// The encoded pair that a deletion event has.
-EntryRef make_tombstone(std::string_view key, int64_t revision);
-
 }  // namespace gatehouse::mirror

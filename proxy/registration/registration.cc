@@ -8,11 +8,12 @@
 
 namespace gatehouse::registration {
 
-Registration::Registration(upstream::Upstream& upstream, Options options, log::Logger logger)
-    : upstream_(upstream),
+Registration::Registration(env::Executor& executor, rpc::CallTarget& members, Options options, log::Logger logger)
+    : executor_(executor),
       options_(std::move(options)),
       logger_(std::move(logger)),
-      timer_(upstream.executor(), [this] { (this->*next_)(); }) {
+      caller_(executor, members, /*timeout_ms=*/5000),
+      timer_(executor, [this] { (this->*next_)(); }) {
   grant();
 }
 
@@ -74,7 +75,7 @@ void Registration::withdraw(UniqueFunction<void()> done) {
     UniqueFunction<void()> told = std::exchange(done_, nullptr);
     if (told) told();
   };
-  if (lease_ == 0) return upstream_.executor().post(over);
+  if (lease_ == 0) return executor_.post(over);
   caller_.set_timeout(kWithdrawMs);
   caller_.call(client::kLeaseRevoke, client::revoke_request(lease_),
                [this, over](const Status& status, const auto&) {

@@ -2,7 +2,7 @@
 // (--resolver-prefix, --resolver-ttl). A lease that is lost is replaced, at most once a second.
 // etcd's proxy leaves its record behind until the lease ends; withdraw() takes it away.
 //
-// Thread: the upstream's loop.
+// Thread: the executor's.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,6 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "etcd/client/call.h"
-#include "proxy/upstream/upstream.h"
 
 namespace gatehouse::registration {
 
@@ -29,8 +28,8 @@ class Registration {
     int64_t ttl_s = 0;
   };
 
-  // `upstream` outlives it.
-  Registration(upstream::Upstream& upstream, Options options, log::Logger logger);
+  // `members` may send a call twice: a surplus lease expires. The references outlive it.
+  Registration(env::Executor& executor, rpc::CallTarget& members, Options options, log::Logger logger);
 
   // Once; `done` from a later turn, when the record is gone or kWithdrawMs have passed.
   void withdraw(UniqueFunction<void()> done);
@@ -41,15 +40,13 @@ class Registration {
   void renew();
   void fail(std::string_view what, const Status& why);
 
-  upstream::Upstream& upstream_;
+  env::Executor& executor_;
   const Options options_;
   const log::Logger logger_;
   int64_t lease_ = 0;  // 0: none
   bool written_ = false;  // on that lease
   bool withdrawn_ = false;
-  // Each call may be sent twice: a surplus lease expires.
-  upstream::Target members_{upstream_, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}};
-  client::SerialCaller caller_{upstream_.executor(), members_, /*timeout_ms=*/5000};
+  client::SerialCaller caller_;
   env::Timer timer_;
   void (Registration::*next_)() = &Registration::grant;  // when timer_ fires
   UniqueFunction<void()> done_;

@@ -266,7 +266,7 @@ class Released(ReleasedCase):
     def test_dns_mirror(self):
         for data in self.builds("dns-mirror"):
             with self.public_dns(data, f"127.0.0.1:{cluster.free_port()}") as proxy:
-                self.assertIn(b"DNS only", cluster.http_get(proxy.port, "/debug/mirrors")[1])
+                self.assertIn(b'"state":"loading"', cluster.http_get(proxy.port, "/debug/mirrors")[1])
 
     def test_bucket(self):
         for data in self.builds("bucket"):

@@ -262,7 +262,7 @@ class Access(FleetCase):
         proxy.stop()
         proxy.flags.remove("--dns-public")
         proxy.start()
-        wait_for(lambda: b"DNS only" in request(proxy, "GET", "/debug/mirrors").data, "the copy to be loaded")
+        wait_for(lambda: b'"revision":0' not in request(proxy, "GET", "/debug/mirrors").data, "the copy to be loaded")
         self.assertFalse(resolves())
 
     def test_a_denied_registration_keeps_one_lease(self):

@@ -43,6 +43,7 @@ LAYERS = {
     "common/": ("common/", "proto/health.", "proto/reflection_"),
     "etcd/": ("etcd/", "common/", "proto/"),
     "member/": ("member/", "etcd/", "common/", "proto/"),
+    "proxy/host/": ("proxy/host/", "proxy/mirror/tree.h", "proxy/registration/", "etcd/", "common/", "proto/"),
     "proxy/": ("proxy/", "etcd/", "common/", "proto/"),
     "ctl/offline/": ("ctl/", "member/", "etcd/", "common/", "proto/"),
     "ctl/": ("ctl/", "etcd/", "common/", "proto/"),
@@ -233,6 +234,8 @@ def wrong_includes() -> list[str]:
         for header in re.findall(r'^\s*#\s*include\s*[<"]([^>"]+)', file.read_text(encoding="utf-8"), re.MULTILINE):
             if header.partition("/")[0] in (*tops, "proto", "tests", "..") and not header.startswith(LAYERS[layer]):
                 problems.append(f"{name} includes {header}, but {layer} may only include {', '.join(LAYERS[layer])}")
+            elif header.startswith("proxy/host/") and not re.fullmatch(r"proxy/([^/]+|(host|options)/.*)", name):
+                problems.append(f"{name} includes {header}, but only the wiring and the options may include proxy/host/")
     return problems
 
 

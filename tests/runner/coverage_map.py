@@ -94,7 +94,7 @@ ROWS = {
     "proxy/host/templates": "e2e/template* e2e/discovery_consumers sim/seeds",
     "proxy/discovery": "e2e/in_place e2e/wrong_cluster",
     "proxy/host/dns": "e2e/dns* e2e/discovery_consumers sim/seeds",
-    "proxy/host/catalog": "test_proxy_agent e2e/host_trouble",
+    "proxy/host/catalog": "test_proxy_agent test_proxy_templates e2e/host_trouble e2e/templates sim/seeds",
     "proxy/identity": "e2e/certificate_users e2e/certificate_waits e2e/auth_callers e2e/credentials",
     "proxy/key_space": f"{REQUEST_PATH} e2e/namespace e2e/routes e2e/deep_requests e2e/proxy_large_events conformance/namespace-*",
     "proxy/layer4": "e2e/gateway",

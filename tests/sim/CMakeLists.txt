@@ -54,7 +54,7 @@ if(obsolete)
 endif()
 set(planted_units)
 foreach(library member_autopilot_policy member_backup_writer member_bootstrap member_history member_mvcc member_peers member_raft
-                member_replica member_transport member_wal proxy_feed proxy_host_records proxy_kept proxy_mirror proxy_upstream)
+                member_replica member_transport member_wal proxy_feed proxy_host_records proxy_catalog proxy_mirror proxy_upstream)
   get_target_property(sources ${library} GATEHOUSE_SOURCES)
   get_target_property(directory ${library} SOURCE_DIR)
   file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${directory})

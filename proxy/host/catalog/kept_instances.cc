@@ -10,7 +10,7 @@
 #include "etcd/errors.h"
 #include "etcd/services/live_record.h"
 
-namespace gatehouse::kept {
+namespace gatehouse::catalog {
 namespace {
 
 constexpr uint64_t kSearchTimeoutMs = 5000;
@@ -39,7 +39,7 @@ etcdserverpb::TxnRequest all_exist(const etcdserverpb::TxnRequest& reads) {
 
 }  // namespace
 
-Host::Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
+KeptContext::KeptContext(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
            std::string prefix, metrics::Registry& registry, log::Logger logger)
     : executor_(executor),
       members_(members),
@@ -50,7 +50,7 @@ Host::Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& diale
                             "templates because their process responds.")),
       probes_(executor, dialer) {}
 
-std::map<std::string_view, std::string_view> Host::kept() const {
+std::map<std::string_view, std::string_view> KeptContext::kept() const {
   std::map<std::string_view, std::string_view> all;
   for (const KeptInstances* reader : readers_) {
     for (const auto& [key, suspect] : reader->suspects_) {
@@ -60,7 +60,7 @@ std::map<std::string_view, std::string_view> Host::kept() const {
   return all;
 }
 
-void Host::describe(debug::Part& part) const {
+void KeptContext::describe(debug::Part& part) const {
   for (const auto& [key, address] : kept()) {
     if (!part.item()) continue;
     const auto id = etcd::InstanceId::of_record(key.substr(keys_.records().size()), "");
@@ -68,7 +68,7 @@ void Host::describe(debug::Part& part) const {
   }
 }
 
-KeptInstances::KeptInstances(Host& host, IsLive is_live, std::function<void()> on_change)
+KeptInstances::KeptInstances(KeptContext& host, IsLive is_live, std::function<void()> on_change)
     : host_(host),
       executor_(host.executor_),
       is_live_(std::move(is_live)),
@@ -378,4 +378,4 @@ void KeptInstances::probe(const std::string& key, Suspect& suspect) {
   });
 }
 
-}  // namespace gatehouse::kept
+}  // namespace gatehouse::catalog

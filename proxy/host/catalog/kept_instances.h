@@ -35,15 +35,15 @@
 #include "etcd/services/records.h"
 #include "proxy/host/catalog/port_probes.h"
 
-namespace gatehouse::kept {
+namespace gatehouse::catalog {
 
 class KeptInstances;
 
 // What the readers of one proxy share. It outlives them, and its references outlive it.
-class Host {
+class KeptContext {
  public:
   // `members` takes the proxy's own calls. `prefix` is that of the DNS records.
-  Host(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer, std::string prefix,
+  KeptContext(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer, std::string prefix,
        metrics::Registry& registry, log::Logger logger);
 
   // An item for each kept instance.
@@ -80,7 +80,7 @@ class KeptInstances {
   using IsLive = std::function<bool(const std::string& key)>;
 
   // `on_change` is called from a later turn when visit() or settled() may have changed.
-  KeptInstances(Host& host, IsLive is_live, std::function<void()> on_change);
+  KeptInstances(KeptContext& host, IsLive is_live, std::function<void()> on_change);
   ~KeptInstances();
 
   enum class Use : uint8_t {
@@ -103,7 +103,7 @@ class KeptInstances {
   bool pending(const std::string& path) const;
 
  private:
-  friend class Host;
+  friend class KeptContext;
 
   struct Suspect {
     bool served() const { return failures == 0 && (held() || kept()); }
@@ -142,7 +142,7 @@ class KeptInstances {
   void tick();
   void probe(const std::string& key, Suspect& suspect);
 
-  Host& host_;
+  KeptContext& host_;
   env::Executor& executor_;
   const IsLive is_live_;
   const std::function<void()> on_change_;
@@ -161,4 +161,4 @@ class KeptInstances {
   env::Timer report_timer_;
 };
 
-}  // namespace gatehouse::kept
+}  // namespace gatehouse::catalog

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace gatehouse::kept {
+namespace gatehouse::catalog {
 
 class PortProbes::Probe final : public std::enable_shared_from_this<Probe>,
                                 public env::ByteStream::Sink {
@@ -93,4 +93,4 @@ void PortProbes::start_waiting() {
   }
 }
 
-}  // namespace gatehouse::kept
+}  // namespace gatehouse::catalog

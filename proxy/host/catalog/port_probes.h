@@ -17,7 +17,7 @@
 #include "common/env/executor.h"
 #include "common/net/dialer.h"
 
-namespace gatehouse::kept {
+namespace gatehouse::catalog {
 
 class PortProbes {
  public:
@@ -46,4 +46,4 @@ class PortProbes {
   env::Timer timer_{executor_, [this] { start_waiting(); }};
 };
 
-}  // namespace gatehouse::kept
+}  // namespace gatehouse::catalog

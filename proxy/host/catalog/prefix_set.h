@@ -7,7 +7,10 @@
 // The watch may lose events. Soon after each list, and then every few minutes, the copies are therefore
 // compared with what has changed in the cluster (etcd/range_proof.h). A difference causes another list.
 //
-// Thread: the upstream's loop.
+// A prefix that is denied, or that does not fit into the memory limit, is *refused*. The others go on
+// without it, and a count of its keys shows when it is worth listing again.
+//
+// Thread: the cluster's executor.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +27,12 @@
 #include "etcd/client/pager.h"
 #include "etcd/client/watch_reader.h"
 #include "etcd/history.h"
-#include "proxy/host/templates/input.h"
-#include "proxy/upstream/upstream.h"
+#include "proxy/host/catalog/cluster.h"
+#include "proxy/host/catalog/memory_limit.h"
+#include "proxy/host/catalog/sighting.h"
+#include "proxy/mirror/tree.h"
 
-namespace gatehouse::templates {
+namespace gatehouse::catalog {
 
 class PrefixSet final : private rpc::ClientHandler {
  public:
@@ -37,16 +42,16 @@ class PrefixSet final : private rpc::ClientHandler {
     // If set, each directory with keys has its own sighting too, so that one service which returns
     // to an empty cluster does not stand for all.
     std::optional<Sightings> directories;
-    Input::Values values;
+    mirror::Tree pairs;    // copying it shares them, also with other threads
     int64_t modified = 0;  // the revision of the last known change
-    Status refusal;        // not OK while the members deny access
+    Status refusal;        // not OK while the prefix is refused
     bool changed = true;   // since the previous `on_change`
   };
   using Copies = std::map<std::string, Copy>;  // by prefix
 
   // `wanted` is not empty, and has only the first three fields set. `on_change` is called from
-  // later turns and must not destroy the set. The upstream outlives it.
-  PrefixSet(upstream::Upstream& upstream, Copies wanted,
+  // later turns and must not destroy the set. The cluster and the limit outlive it.
+  PrefixSet(Cluster& cluster, MemoryLimit& limit, Copies wanted,
             std::function<void(const Copies&)> on_change);
 
   // Lists the prefixes again, and reports them all as changed.
@@ -58,16 +63,22 @@ class PrefixSet final : private rpc::ClientHandler {
  private:
   struct Event {
     int64_t revision = 0;
-    Copy* copy = nullptr;
-    std::string name;
-    std::optional<std::string> value;  // empty: deleted
+    Copies::iterator entry;
+    mirror::EntryRef pair;
+    bool deleted = false;
   };
   // One prefix while its pages arrive.
   struct Listing {
     Copies::iterator entry;
     client::Pager pager;
-    Input::Values values;
+    mirror::Tree pairs;
+    size_t bytes = 0;
     int64_t modified = 0;
+  };
+  // A prefix that has not fitted. It is listed again once it has fewer keys, or after a long time.
+  struct Excess {
+    size_t keys = 0;
+    uint64_t retry_ms = 0;
   };
   using OnRange = std::function<void(const Status&, std::string_view response)>;
 
@@ -78,6 +89,8 @@ class PrefixSet final : private rpc::ClientHandler {
   void on_listed(Listing& listing);
   void check_if_lost(const std::string& prefix, Sighting& sighting);
   void read(const std::string& request, size_t max_bytes, OnRange done);
+  void refuse_as_too_large(Copies::iterator entry, size_t keys);
+  void probe_refused();
   void watch();
   void ask_version();
   void prove();
@@ -87,7 +100,7 @@ class PrefixSet final : private rpc::ClientHandler {
   void synchronize();
   void apply_events(int64_t revision);
   bool refresh(std::optional<Sighting>& sighting, bool has_keys, int64_t modified) const;
-  void refresh_directories(const std::string& prefix, Copy& copy) const;
+  void refresh_directories(Copy& copy) const;
   void publish();
   void retry(const std::string& why);
 
@@ -97,14 +110,20 @@ class PrefixSet final : private rpc::ClientHandler {
   void on_part(std::string_view bytes, size_t remaining) override;
   void on_finish(const rpc::CallResult& result) override;
 
-  upstream::Upstream& upstream_;
+  Cluster& cluster_;
+  env::Executor& executor_ = cluster_.executor();
+  const size_t max_bytes_;
   const std::function<void(const Copies&)> on_change_;
   Copies copies_;
+  // By prefix. A share also covers the events that wait.
+  std::map<std::string, MemoryLimit::Share> shares_;
+  std::map<std::string, Excess> excesses_;
+  bool overflowed_ = false;  // an event of the current response has not fitted
   uint64_t cluster_id_ = 0;
   etcd::History history_;
   int64_t revision_ = 0;  // of the listing; 0 until its first response
   // A connection that was opened after that response may lead to another history.
-  uint64_t max_connection_ = upstream::kAnyConnection;
+  uint64_t max_connection_ = Cluster::kAnyConnection;
   std::vector<std::unique_ptr<rpc::ClientCall>> calls_;
   Copies::iterator unlisted_;
   size_t pending_reads_ = 0;
@@ -124,9 +143,11 @@ class PrefixSet final : private rpc::ClientHandler {
   int64_t proof_revision_ = 0;  // the cluster's, at the last proof
   bool listed_for_proof_ = false;
   std::unique_ptr<rpc::ClientCall> proof_;
-  env::Timer proof_timer_{upstream_.executor(), [this] { prove(); }};
-  env::Timer list_timer_{upstream_.executor(), [this] { list(); }};
-  env::Timer sync_timer_{upstream_.executor(), [this] { synchronize(); }};
+  env::Timer proof_timer_{executor_, [this] { prove(); }};
+  std::vector<std::unique_ptr<rpc::ClientCall>> probes_;
+  env::Timer probe_timer_{executor_, [this] { probe_refused(); }};
+  env::Timer list_timer_{executor_, [this] { list(); }};
+  env::Timer sync_timer_{executor_, [this] { synchronize(); }};
 };
 
-}  // namespace gatehouse::templates
+}  // namespace gatehouse::catalog

@@ -15,14 +15,14 @@ constexpr char kDefaultInstanceFile[] = "default-instance";
 
 }  // namespace
 
-Catalog::Catalog(env::Executor& executor, Sources sources, std::string directory,
+Store::Store(env::Executor& executor, Sources sources, std::string directory,
                  log::Logger logger)
     : executor_(executor),
       sources_(std::move(sources)),
       directory_(std::move(directory)),
       logger_(std::move(logger)) {}
 
-void Catalog::open(DeclaredFiles::OnChange on_change) {
+void Store::open(DeclaredFiles::OnChange on_change) {
   load();
   files_.emplace(
       executor_, sources_, logger_,
@@ -39,13 +39,13 @@ void Catalog::open(DeclaredFiles::OnChange on_change) {
   on_change_(all());
 }
 
-void Catalog::reload() {
+void Store::reload() {
   const Declared before = all();
   load();
   if (Declared declared = all(); declared != before) on_change_(std::move(declared));
 }
 
-void Catalog::load() {
+void Store::load() {
   const std::vector<std::string> logged = std::exchange(unreadable_, {});
   const auto complain = [&](const Status& why) {
     unreadable_.push_back(why.message());
@@ -79,7 +79,7 @@ void Catalog::load() {
   }
 }
 
-Status Catalog::add(const Declaration& service, const std::string& text) {
+Status Store::add(const Declaration& service, const std::string& text) {
   const std::string id = service.id();
   GATEHOUSE_RETURN_IF_ERROR(check_without_domain(service.name, sources_.domain));
   GATEHOUSE_RETURN_IF_ERROR(check_not_in_files(id));
@@ -96,7 +96,7 @@ Status Catalog::add(const Declaration& service, const std::string& text) {
   return Status();
 }
 
-Status Catalog::remove(const std::string& id) {
+Status Store::remove(const std::string& id) {
   GATEHOUSE_RETURN_IF_ERROR(check_known(id));
   if (!added_.contains(id)) return check_not_in_files(id);
   GATEHOUSE_RETURN_IF_ERROR(env::remove_durably(added_.at(id).path));
@@ -109,7 +109,7 @@ Status Catalog::remove(const std::string& id) {
   return status;
 }
 
-void Catalog::remove_expired(const Declaration& service) {
+void Store::remove_expired(const Declaration& service) {
   const std::string id = service.id();
   if (!added_.contains(id) || added_.at(id).service != service || drained_.contains(id)) return;
   const Status status = remove(id);
@@ -117,7 +117,7 @@ void Catalog::remove_expired(const Declaration& service) {
                    {"id", id}, {"result", status.ok() ? "removed" : status.message()});
 }
 
-Status Catalog::set_drained(const std::string& id, bool drained, const std::string& reason) {
+Status Store::set_drained(const std::string& id, bool drained, const std::string& reason) {
   if (id != kWholeHost) {
     GATEHOUSE_RETURN_IF_ERROR(check_known(id));
     if (!drained && (leaving_ || drained_.contains(kWholeHost))) {
@@ -137,14 +137,14 @@ Status Catalog::set_drained(const std::string& id, bool drained, const std::stri
   return Status();
 }
 
-Status Catalog::drain_until_restart(const std::string& reason) {
+Status Store::drain_until_restart(const std::string& reason) {
   leaving_ = reason;
   LOG_INFO(logger_, "drained this host until the proxy restarts");
   on_change_(all());
   return Status();
 }
 
-Status Catalog::store_drain(const std::string& id, const std::string& reason) {
+Status Store::store_drain(const std::string& id, const std::string& reason) {
   if (drained_.empty()) {
     GATEHOUSE_RETURN_IF_ERROR(store(path_for(kDefaultInstanceFile, ""), host_label(host_name())));
   }
@@ -153,7 +153,7 @@ Status Catalog::store_drain(const std::string& id, const std::string& reason) {
   return Status();
 }
 
-Status Catalog::erase_drain(const std::string& id) {
+Status Store::erase_drain(const std::string& id) {
   GATEHOUSE_RETURN_IF_ERROR(env::remove_durably(path_for(id, kDrainedEnding)));
   drained_.erase(id);
   // If this file stays, the next drain overwrites it.
@@ -162,7 +162,7 @@ Status Catalog::erase_drain(const std::string& id) {
 }
 
 // Renaming the host changes the id of every service that has no instance name of its own.
-Status Catalog::carry_drains_over() {
+Status Store::carry_drains_over() {
   const std::string path = path_for(kDefaultInstanceFile, "");
   const std::string label = host_label(host_name());
   const Result<env::WholeFile> saved = env::read_whole_file(path, kMaxEntryBytes);
@@ -178,7 +178,7 @@ Status Catalog::carry_drains_over() {
   return status.ok() ? store(path, label) : status;
 }
 
-Status Catalog::report(const std::string& id, const Heartbeat& heartbeat) {
+Status Store::report(const std::string& id, const Heartbeat& heartbeat) {
   GATEHOUSE_RETURN_IF_ERROR(check_known(id));
   const std::vector<Declaration>& declared = from_files_.services;
   const auto found = std::find_if(declared.begin(), declared.end(),
@@ -196,7 +196,7 @@ Status Catalog::report(const std::string& id, const Heartbeat& heartbeat) {
   return Status();
 }
 
-Status Catalog::store(const std::string& path, const std::string& text) {
+Status Store::store(const std::string& path, const std::string& text) {
   env::DiskFileSystem files;
   const std::string temporary = env::hidden_beside(path, ".new");
   Status status = env::create_directories_durably(files, directory_);
@@ -206,18 +206,18 @@ Status Catalog::store(const std::string& path, const std::string& text) {
   return internal_error("the proxy cannot write to its --data-dir: " + status.message());
 }
 
-std::string Catalog::path_for(const std::string& id, std::string_view ending) {
+std::string Store::path_for(const std::string& id, std::string_view ending) {
   return env::join_path(directory_, id).append(ending);
 }
 
-Status Catalog::check_not_in_files(const std::string& id) {
+Status Store::check_not_in_files(const std::string& id) {
   const auto place = from_files_.places.find(id);
   if (place == from_files_.places.end()) return Status();
   return Status(StatusCode::kFailedPrecondition,
                 id + " is declared at " + place->second + ": change that file, or drain it");
 }
 
-Status Catalog::check_known(const std::string& id) {
+Status Store::check_known(const std::string& id) {
   if (added_.contains(id) || from_files_.places.contains(id)) return Status();
   const std::string name = id.substr(id.find('.') + 1);
   std::string instances;
@@ -234,7 +234,7 @@ Status Catalog::check_known(const std::string& id) {
   return not_found("name one of the instances of " + name + " on this host:" + instances);
 }
 
-Declared Catalog::all() {
+Declared Store::all() {
   Declared declared = from_files_;
   for (const auto& [id, added] : added_) {
     if (declared.places.emplace(id, added.path).second) declared.services.push_back(added.service);

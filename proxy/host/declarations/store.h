@@ -1,6 +1,6 @@
-// Catalog: all that is declared on this host: by files, and at run time through the local API. What
+// Store: all that is declared on this host: by files, and at run time through the local API. What
 // the API changes is durable before it takes effect, so a restart neither loses a service nor
-// brings back a drained one. In the catalog's directory, which the first change makes:
+// brings back a drained one. In the store's directory, which the first change makes:
 //
 //   <instance>.<name>.yaml      an added service, as its client sent it
 //   <instance>.<name>.drained   the reason, which may be empty
@@ -28,12 +28,12 @@
 
 namespace gatehouse::agent {
 
-class Catalog {
+class Store {
  public:
   static constexpr size_t kMaxAdded = 1000;
   static constexpr size_t kMaxEntryBytes = size_t{16} * 1024;
 
-  Catalog(env::Executor& executor, Sources sources, std::string directory, log::Logger logger);
+  Store(env::Executor& executor, Sources sources, std::string directory, log::Logger logger);
 
   env::Executor& executor() const { return executor_; }
   const std::string& host_name() const { return sources_.host_name; }

@@ -10,5 +10,5 @@ gatehouse_library(proxy_dns_records
 # Served by UDP and TCP.
 gatehouse_library(proxy_dns
   SOURCES connection.cc external_hosts.cc kept_records.cc lease_times.cc responder.cc server.cc service_list.cc
-  DEPS common_env common_loop common_metrics common_net common_rpc etcd_access etcd_services etcd_services_http proxy_dns_records proxy_feed proxy_kept proxy_upstream
+  DEPS common_env common_loop common_metrics common_net common_rpc etcd_access etcd_services etcd_services_http proxy_dns_records proxy_catalog
   PRIVATE_DEPS common_codec common_web etcd_client etcd_gateway proto_etcd)

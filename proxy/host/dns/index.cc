@@ -6,7 +6,6 @@
 #include "common/base/text_list.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
-#include "proxy/mirror/store.h"
 
 namespace gatehouse::dns {
 namespace {

@@ -7,7 +7,7 @@
 
 namespace gatehouse::dns {
 
-KeptRecords::KeptRecords(env::Executor& executor, kept::Host& host, std::function<void()> on_change)
+KeptRecords::KeptRecords(env::Executor& executor, catalog::KeptContext& host, std::function<void()> on_change)
     : executor_(executor),
       instances_(
           host, [this](const std::string& key) { return live_.find(key) != nullptr; },
@@ -17,7 +17,7 @@ KeptRecords::KeptRecords(env::Executor& executor, kept::Host& host, std::functio
           }) {}
 
 bool KeptRecords::use(const std::vector<std::string>& paths, bool may_wait) {
-  using Use = kept::KeptInstances::Use;
+  using Use = catalog::KeptInstances::Use;
   may_wait = may_wait && waiters() < kMaxWaiters;
   awaited_.clear();
   for (const std::string& path : paths) {

@@ -19,7 +19,7 @@ class KeptRecords {
   static constexpr size_t kMaxWaiters = 256;
 
   // `on_change` is called from a later turn when merge() may have another result for the same keys.
-  KeptRecords(env::Executor& executor, kept::Host& host, std::function<void()> on_change);
+  KeptRecords(env::Executor& executor, catalog::KeptContext& host, std::function<void()> on_change);
 
   // Notes that a query has used these paths. Returns true if it `may_wait`, and should wait() for
   // the search of their kept instances: a program may resolve a name only once.
@@ -47,7 +47,7 @@ class KeptRecords {
   env::Timer timer_{executor_, [this] { wake_due(); }};
   mirror::Tree live_;
   mirror::Tree added_;  // reused, so that the index does not see them change
-  kept::KeptInstances instances_;
+  catalog::KeptInstances instances_;
 };
 
 }  // namespace gatehouse::dns

@@ -2,10 +2,6 @@
 
 #include <algorithm>
 
-#include "common/base/check.h"
-#include "common/base/prefix.h"
-#include "proxy/host/dns/access_problem.h"
-
 namespace gatehouse::dns {
 
 namespace {
@@ -13,50 +9,26 @@ namespace {
 // In place of the host name that a query waits for.
 constexpr std::string_view kAwaitKept = ".";
 
-// A wider mirror matters when only it has a copy on disk, as after an upgrade.
-mirror::MirrorList::Items mirrors_of(const mirror::Mirrors& mirrors, const Zones& zones) {
-  mirror::MirrorList::Items found;
-  const std::string begin = zones.prefix + '/';
-  const std::string end = prefix_end(begin);
-  const auto list = mirrors.list();
-  for (const auto& mirror : *list) {
-    if (!mirror->automatic() && mirror->range().covers({begin, end})) {
-      found.insert(found.begin(), mirror);
-    }
-  }
-  CHECK_MSG(!found.empty(), "no mirror has the keys of DNS");
-  return found;
-}
-
 }  // namespace
 
-Responder::Responder(env::Executor& executor, Zones zones, const mirror::Mirrors& mirrors,
+Responder::Responder(env::Executor& executor, Zones zones, catalog::RecordSource& records,
                      rpc::CallTarget& members, metrics::Registry& registry, log::Logger logger)
     : executor_(executor),
       zones_(std::move(zones)),
-      max_stale_ms_(mirrors.options().max_stale_ms),
-      mirrors_(mirrors_of(mirrors, zones_)),
+      records_(records),
       metrics_(registry),
       logger_(std::move(logger)),
       leases_(executor, members),
-      wake_(std::make_shared<mirror::Wake>(executor, [this] { update_index(); })),
       random_(executor.now_us()) {
-  mirrors_.front()->listeners.add(wake_);
+  records_.set_listener([this] { update_index(); });
   update_index();
 }
 
-Responder::~Responder() {
-  mirrors_.front()->listeners.remove(wake_);
-  wake_->close();
-}
+Responder::~Responder() { records_.set_listener(nullptr); }
 
-void Responder::keep_instances(kept::Host& host) {
-  const auto index_again = [this] {
-    indexed_.reset();
-    update_index();
-  };
-  kept_.emplace(executor_, host, index_again);
-  index_again();
+void Responder::keep_instances(catalog::KeptContext& host) {
+  kept_.emplace(executor_, host, [this] { update_index(/*kept_changed=*/true); });
+  update_index(/*kept_changed=*/true);
 }
 
 std::string Responder::respond(std::string_view message, Transport transport,
@@ -99,18 +71,15 @@ void Responder::wait(const std::string& awaited, UniqueFunction<void()> ready) {
 const Answer& Responder::answer(const Query& query) {
   if (query.fault != Rcode::kNoError || !query.question) return failure(query.fault);
   const Question& question = *query.question;
-  const mirror::Mirror& source = update_index();
-  const int64_t age_ms = static_cast<int64_t>(executor_.now_ms()) - source.fresh_ms();
-  const bool stale = max_stale_ms_ != 0 && age_ms > static_cast<int64_t>(max_stale_ms_);
-  // What is not ours is refused whatever the mirror has.
-  if ((is_readable(source) && !stale) || zones_.around(question.name) == nullptr) {
+  const Status ready = readiness();
+  // A name outside the zones is refused whatever the records are.
+  if (ready.ok() || zones_.around(question.name) == nullptr) {
     if (const Answer* const cached = cache_.find(question)) return *cached;
     const auto seed = static_cast<uint32_t>(random_());
-    return cache_.insert(question, look_up(query, index_, indexed_->revision, logger_, seed));
+    return cache_.insert(question, look_up(query, index_, records_.revision(), logger_, seed));
   }
   LOG_WARN_LIMITED(logger_, "cannot answer DNS queries: the mirror of the DNS keys is unavailable",
-                   {"prefix", source.prefix()}, {"state", mirror::state_name(source.state())},
-                   {"stale", stale}, {"reason", access_problem(source, zones_.is_public)});
+                   {"prefix", zones_.prefix + '/'}, {"reason", ready.message()});
   return failure(Rcode::kServFail);
 }
 
@@ -147,30 +116,15 @@ bool Responder::add_external_addresses(const Name& target, Type type, Response& 
   return true;
 }
 
-bool Responder::is_readable(const mirror::Mirror& mirror) const {
-  return mirror.serving(zones_.is_public) || mirror.state() == mirror::State::kFromDisk ||
-         (mirror.state() == mirror::State::kDnsOnly &&
-          (zones_.is_public || mirror.saved_without_auth()));
-}
-
-const mirror::Mirror& Responder::update_index() {
+void Responder::update_index(bool kept_changed) {
   constexpr uint64_t kKeepMs = 30'000;
   if (executor_.now_ms() >= vicinity_until_ms_) {
     index_.set_vicinity(Vicinity::of_this_host());
     vicinity_until_ms_ = executor_.now_ms() + kKeepMs;
   }
-  const mirror::Mirror* source = mirrors_.front().get();
-  for (const auto& wider : mirrors_) {
-    const bool never_loaded =
-        source->state() == mirror::State::kLoading && source->store.revision() == 0;
-    if (never_loaded && is_readable(*wider)) source = wider.get();
-  }
-  if (auto view = source->store.view(); view != indexed_) {
-    index_.update(kept_ ? kept_->merge(view->tree) : view->tree);
-    indexed_ = std::move(view);
-    cache_.clear();
-  }
-  return *source;
+  if (!records_.refresh() && !kept_changed) return;
+  index_.update(kept_ ? kept_->merge(records_.keys()) : records_.keys());
+  cache_.clear();
 }
 
 void Responder::count(const Query& query, Rcode rcode) {

@@ -1,14 +1,11 @@
-// Responder: the bytes of a query in, those of the answer out. SERVFAIL while the mirror cannot be
-// read: before it has all keys, when the members have been away for longer than --max-stale, and
-// where the cluster has authentication, since a query has no credentials, unless the zones are
-// public.
+// Responder: turns the bytes of a query into those of its answer, which is SERVFAIL while the
+// records are not available.
 //
 // Thread: the executor's.
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <random>
 #include <string>
@@ -18,13 +15,13 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/rpc/client.h"
+#include "proxy/host/catalog/record_source.h"
 #include "proxy/host/dns/answer_cache.h"
 #include "proxy/host/dns/external_hosts.h"
 #include "proxy/host/dns/kept_records.h"
 #include "proxy/host/dns/lease_times.h"
 #include "proxy/host/dns/look_up.h"
 #include "proxy/host/dns/metrics.h"
-#include "proxy/mirror/mirror.h"
 
 namespace gatehouse::dns {
 
@@ -32,8 +29,8 @@ enum class Transport : uint8_t { kUdp, kLoopbackUdp, kTcp };
 
 class Responder {
  public:
-  // `mirrors` has one with all keys of the zones. All that is referred to outlives it.
-  Responder(env::Executor& executor, Zones zones, const mirror::Mirrors& mirrors,
+  // All references outlive it.
+  Responder(env::Executor& executor, Zones zones, catalog::RecordSource& records,
             rpc::CallTarget& members, metrics::Registry& registry, log::Logger logger);
   ~Responder();
 
@@ -43,9 +40,12 @@ class Responder {
   }
 
   // From now on, expired instances are kept if their service asks for it.
-  void keep_instances(kept::Host& host);
-  // Whether queries get answers other than SERVFAIL.
-  bool ready() { return is_readable(update_index()); }
+  void keep_instances(catalog::KeptContext& host);
+  // Why queries get SERVFAIL, if they do.
+  Status readiness() {
+    update_index();
+    return records_.availability();
+  }
 
   // "": there is nothing to answer. A caller that can wait passes `awaited`. If that is set, there
   // is no response yet: call wait(), then respond() again without `awaited`.
@@ -73,25 +73,20 @@ class Responder {
   // False if the response has to wait.
   bool add_external_addresses(const Name& target, Type type, Response& response,
                               std::string* awaited);
-  bool is_readable(const mirror::Mirror& mirror) const;
-  // Brings the index up to date, and returns the mirror that it follows.
-  const mirror::Mirror& update_index();
+  void update_index(bool kept_changed = false);
   void count(const Query& query, Rcode rcode);
 
   env::Executor& executor_;
   const Zones zones_;
-  const uint64_t max_stale_ms_;  // 0: however old
-  const mirror::MirrorList::Items mirrors_;  // those that have the keys, the smallest first
+  catalog::RecordSource& records_;
   const Metrics metrics_;
   const log::Logger logger_;
   LeaseTimes leases_;
   std::optional<ExternalHosts> external_;
   std::optional<KeptRecords> kept_;
   Index index_{zones_, logger_};
-  std::shared_ptr<const mirror::View> indexed_;
-  AnswerCache cache_;  // for indexed_
+  AnswerCache cache_;  // for the current index
   Answer failure_;
-  const std::shared_ptr<mirror::Wake> wake_;
   std::minstd_rand random_;
   uint64_t vicinity_until_ms_ = 0;
   std::map<std::pair<std::string_view, Rcode>, metrics::Counter> counters_;  // those used so far

@@ -28,12 +28,11 @@ Transport transport_from(const loop::SocketAddress& peer) {
 
 }  // namespace
 
-Server::Server(loop::EventLoop& loop, Zones zones, const mirror::Mirrors& mirrors,
-               upstream::Upstream& upstream, kept::Host& kept, metrics::Registry& registry)
+Server::Server(loop::EventLoop& loop, Zones zones, catalog::RecordSource& records,
+               catalog::Cluster& cluster, catalog::KeptContext& kept, metrics::Registry& registry)
     : loop_(loop),
-      logger_(upstream.logger()),
-      members_(upstream, {.repeat = upstream::Repeat::kUntilAnswered, .own = true}),
-      responder_(loop, std::move(zones), mirrors, members_, registry, logger_) {
+      logger_(cluster.logger()),
+      responder_(loop, std::move(zones), records, cluster, registry, logger_) {
   responder_.keep_instances(kept);
   responder_.resolve_external_hosts([&loop](const std::string& host, ExternalHosts::Done done) {
     return loop::look_up_host(loop, host, std::move(done));

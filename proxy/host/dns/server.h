@@ -16,10 +16,9 @@
 #include "common/loop/datagram_socket.h"
 #include "common/loop/event_loop.h"
 #include "common/net/address.h"
+#include "proxy/host/catalog/cluster.h"
 #include "proxy/host/dns/connection.h"
 #include "proxy/host/dns/responder.h"
-#include "proxy/mirror/mirror.h"
-#include "proxy/upstream/upstream.h"
 
 namespace gatehouse::dns {
 
@@ -28,9 +27,9 @@ class Server {
   // More wait in the backlog.
   static constexpr size_t kMaxConnections = 256;
 
-  // `mirrors` has one with all keys of the zones. All that is referred to outlives it.
-  Server(loop::EventLoop& loop, Zones zones, const mirror::Mirrors& mirrors,
-         upstream::Upstream& upstream, kept::Host& kept, metrics::Registry& registry);
+  // All references outlive it.
+  Server(loop::EventLoop& loop, Zones zones, catalog::RecordSource& records,
+         catalog::Cluster& cluster, catalog::KeptContext& kept, metrics::Registry& registry);
 
   // Once. Returns the address with the port that the kernel chose where it was 0. Errors name it.
   Result<net::Address> listen(const net::Address& address, loop::ListeningSockets* sockets);
@@ -41,7 +40,7 @@ class Server {
   // Frees the address.
   void close();
 
-  bool ready() { return responder_.ready(); }
+  Status readiness() { return responder_.readiness(); }
   size_t connections() const { return connections_.size(); }
   size_t lease_calls() const { return responder_.leases().calls(); }
 
@@ -53,7 +52,6 @@ class Server {
 
   loop::EventLoop& loop_;
   const log::Logger logger_;
-  upstream::Target members_;
   Responder responder_;
   std::unique_ptr<loop::Acceptor> acceptor_;
   std::unique_ptr<loop::DatagramSocket> datagrams_;

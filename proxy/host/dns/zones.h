@@ -12,8 +12,6 @@ struct Zones {
   std::vector<Name> names;
   // Of their keys in the members' key space, without a slash at its end: "/skydns".
   std::string prefix;
-  // Answered also where the cluster has users, although a query has no credentials.
-  bool is_public = false;
 
   // The closest one around the name; null when it is in none.
   const Name* around(const Name& name) const {

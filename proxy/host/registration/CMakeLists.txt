@@ -2,5 +2,5 @@
 gatehouse_library(proxy_host_records COLD
   SOURCES former_services.cc handover.cc host_address.cc host_presence.cc leased_records.cc
           local_services.cc lost_hosts.cc plan.cc reconcile.cc survey.cc withdrawal.cc
-  DEPS common_loop common_rpc etcd_client etcd_live_record etcd_services proxy_checks proxy_kept
-  PRIVATE_DEPS common_codec proxy_upstream)
+  DEPS common_loop common_rpc etcd_client etcd_live_record etcd_services proxy_checks proxy_catalog
+  PRIVATE_DEPS common_codec etcd_access)

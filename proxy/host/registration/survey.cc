@@ -44,7 +44,7 @@ void Survey::probe(const std::string& key) {
     on_change_();
   };
   const net::Address address{.host = marker.record.host, .port = marker.record.port};
-  entry.probe = probes_.start(address.to_string(), done, kept::KeptInstances::kMaxFailures);
+  entry.probe = probes_.start(address.to_string(), done, catalog::KeptInstances::kMaxFailures);
 }
 
 void Survey::read_next() {

@@ -40,7 +40,7 @@ class Survey {
   struct Entry {
     std::optional<std::vector<Finding>> result;
     bool due = true;
-    std::shared_ptr<kept::PortProbes::Probe> probe;
+    std::shared_ptr<catalog::PortProbes::Probe> probe;
   };
 
   void read_next();
@@ -49,7 +49,7 @@ class Survey {
   const etcd::ServiceKeys& keys_;
   const std::function<bool(const Finding&)> concerns_;
   const std::function<void()> on_change_;
-  kept::PortProbes probes_;
+  catalog::PortProbes probes_;
   std::map<Id, Entry> entries_;
   size_t batch_ = kMaxOperations;
   client::SerialCaller caller_;

@@ -56,10 +56,10 @@ FileGroup::FileGroup(RenderedFile::Context context,
   poll_timer_.arm(kPollMs);
 }
 
-void FileGroup::set_inputs(Inputs inputs) {
+void FileGroup::set_snapshots(const Snapshots& snapshots) {
   for (RenderedFile& file : files_) {
-    const auto input = inputs.find(file.declared().destination);
-    if (input != inputs.end()) file.set_input(std::move(input->second));
+    const auto snapshot = snapshots.find(file.declared().destination);
+    if (snapshot != snapshots.end()) file.set_snapshot(snapshot->second);
   }
   schedule();
 }

@@ -31,10 +31,11 @@ class FileGroup {
   static constexpr uint64_t kPollMs = 1000;   // for changes to the templates and the files
   static constexpr uint64_t kRetryMs = 5000;  // after a failure, unless something changes earlier
 
-  // Renders nothing before the first inputs. What `context` refers to outlives it.
+  // Renders nothing before the first snapshots. What `context` refers to outlives it.
   FileGroup(RenderedFile::Context context, const std::vector<TemplateDeclaration>& declared);
 
-  void set_inputs(Inputs inputs);
+  // Ignores those of other files.
+  void set_snapshots(const Snapshots& snapshots);
 
  private:
   using Files = std::vector<RenderedFile*>;

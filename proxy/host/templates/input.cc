@@ -1,28 +1,20 @@
 #include "proxy/host/templates/input.h"
 
 #include <algorithm>
-#include <cctype>
 
 namespace gatehouse::templates {
-
-bool is_below(const std::string& prefix, const std::string& rest) {
-  // A prefix such as "app." or "/app/db-" ends in its own separator.
-  return prefix.empty() || std::ispunct(static_cast<unsigned char>(prefix.back())) != 0 ||
-         rest.empty() || rest.starts_with('/');
-}
 
 void Input::add_keys(const std::string& prefix, const Values& values, bool layered, bool raw) {
   Values& separate = prefixes[prefix];
   const bool strips_slash = layered && !prefix.ends_with('/');
   for (const auto& [name, value] : values) {
-    if (!raw && !is_below(prefix, name)) continue;
+    if (!raw && !catalog::is_below(prefix, name)) continue;
     if (layered) separate[name] = value;
     keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;
   }
 }
 
 void Input::note_exclusions(const std::string& prefix, const Values& values) {
-  if (keys_of(prefix).size() == values.size()) return;
   const auto excluded = std::find_if(values.begin(), values.end(), [&](const auto& entry) {
     const std::string key = prefix + entry.first;
     return std::none_of(prefixes.begin(), prefixes.end(), [&](const auto& other) {

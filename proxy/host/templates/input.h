@@ -1,17 +1,20 @@
 // Input: the keys and service records that a template is rendered from.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
 
 #include "common/base/status.h"
 #include "proxy/host/catalog/sighting.h"
+#include "proxy/host/catalog/values.h"
 
 namespace gatehouse::templates {
 
 struct Input {
-  using Values = std::map<std::string, std::string>;  // by what follows a prefix in the key
+  using Values = catalog::Values;
   using Services = std::map<std::string, Values>;     // by name: the records of its instances
 
   // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
@@ -33,16 +36,19 @@ struct Input {
   std::vector<std::string> tags;           // instances without all of them are omitted
   bool is_sample = false;                  // for validation: no selection of services is empty
   std::map<std::string, std::string> exclusions;  // a warning for each prefix that excludes keys
-  Status error;  // why these are not being updated; only a refusal, not an outage
   std::string host_name;
   std::string host_address;  // empty while it is unknown
-  Sightings sightings;
+};
+
+// The state of a template's keys at one revision. It shares them with all other snapshots, so only
+// the template that is being rendered has a copy.
+struct Snapshot {
+  std::function<Input()> input;  // may be called on any thread; null after an error
+  Status error;                  // why the keys are not followed; an outage is no error
+  catalog::Sightings sightings;
   int64_t modified = 0;  // the revision of the last known change
 };
 
-using Inputs = std::map<std::string, Input>;  // by destination
-
-// Whether the key `prefix` + `rest` is selected without raw-prefixes: "/a" excludes "/ab".
-bool is_below(const std::string& prefix, const std::string& rest);
+using Snapshots = std::map<std::string, Snapshot>;  // by destination
 
 }  // namespace gatehouse::templates

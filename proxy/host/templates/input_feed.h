@@ -1,6 +1,6 @@
 // InputFeed: follows the keys and services of several templates, all at one revision.
 //
-// Thread: the upstream's loop.
+// Thread: the cluster's executor.
 #pragma once
 
 #include <functional>
@@ -9,11 +9,13 @@
 #include <string>
 #include <vector>
 
+#include "proxy/host/catalog/kept_instances.h"
 #include "proxy/host/catalog/prefix_set.h"
 #include "proxy/host/templates/render.h"
-#include "proxy/host/catalog/kept_instances.h"
 
 namespace gatehouse::templates {
+
+using Declarations = std::vector<TemplateDeclaration>;
 
 class InputFeed {
  public:
@@ -23,40 +25,49 @@ class InputFeed {
     std::string service_domain;
     std::string host_name;
     std::string host_address;
-    kept::Host* kept = nullptr;  // if set, expired instances may be kept; it outlives the feed
+    catalog::KeptContext* kept = nullptr;  // if set, expired instances may be kept
+
+    // As the members see them.
+    std::string prefix_of_service(const std::string& name) const;
+    std::vector<std::string> prefixes_of(const TemplateDeclaration& declared) const;
   };
 
-  // `on_inputs` is called from later turns: first with the inputs of all templates, and then with
-  // those that have changed. `saved` is from an earlier feed. The upstream outlives it.
-  InputFeed(upstream::Upstream& upstream, Options options,
-            std::vector<TemplateDeclaration> declared, const Sightings& saved,
-            std::function<void(Inputs inputs)> on_inputs);
+  // `on_change` is called from later turns: first with the snapshots of all templates, and then
+  // with those that have changed. `saved` is from an earlier feed. The cluster, the limit and
+  // `options.kept` outlive it.
+  InputFeed(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
+            Declarations declared, const catalog::Sightings& saved,
+            std::function<void(Snapshots)> on_change);
 
-  // Sends all inputs again.
+  // Sends all snapshots again.
   void set_host_address(const std::string& address) {
     options_.host_address = address;
     prefixes_.reload();
   }
 
  private:
-  std::string prefix_of_service(const std::string& name) const;
-  std::vector<std::string> prefixes_of(const TemplateDeclaration& declared) const;
-  PrefixSet::Copies wanted_copies(const Sightings& saved) const;
-  Input input_of(const TemplateDeclaration& declared) const;
-  void on_copies(const PrefixSet::Copies& copies);
+  using Copies = catalog::PrefixSet::Copies;
+
+  Copies wanted_copies(const catalog::Sightings& saved) const;
+  Snapshot snapshot_of(const TemplateDeclaration& declared) const;
+  void on_copies(const Copies& copies);
   bool is_live(const std::string& key) const;
   void send();
 
   Options options_;
-  const std::vector<TemplateDeclaration> declared_;
-  const std::function<void(Inputs)> on_inputs_;
+  const Declarations declared_;
+  const std::function<void(Snapshots)> on_change_;
   std::set<std::string> service_prefixes_;
   // As last reported, because those of `prefixes_` are inconsistent while it lists them.
-  PrefixSet::Copies copies_;
-  std::optional<kept::KeptInstances> kept_;
+  Copies copies_;
+  std::optional<catalog::KeptInstances> kept_;
   Input::Values kept_records_;  // as last sent, by key
-  bool started_ = false;        // inputs have been sent
-  PrefixSet prefixes_;
+  bool started_ = false;        // snapshots have been sent
+  catalog::PrefixSet prefixes_;
 };
+
+// Joins the groups that have a prefix in common, so that each prefix has only one feed.
+std::vector<Declarations> join_by_prefix(const std::vector<Declarations>& groups,
+                                         const InputFeed::Options& options);
 
 }  // namespace gatehouse::templates

@@ -1,4 +1,4 @@
-#include "proxy/host/catalog/sighting.h"
+#include "proxy/host/templates/origin_file.h"
 
 #include <iomanip>
 #include <sstream>
@@ -16,7 +16,7 @@ Sightings parse_sightings(const std::string& saved) {
   std::istringstream text(saved);
   Sightings sightings;
   std::string prefix;
-  Sighting seen;
+  catalog::Sighting seen;
   while (text >> std::quoted(prefix) >> seen.cluster_id >> seen.history_id >> seen.revision >>
          seen.lost) {
     sightings[prefix] = seen;

@@ -5,6 +5,7 @@
 
 #include "common/env/whole_file.h"
 #include "proxy/host/templates/last_instances.h"
+#include "proxy/host/templates/origin_file.h"
 
 namespace gatehouse::templates {
 
@@ -28,13 +29,8 @@ RenderedFile::~RenderedFile() {
   context_.metrics.replaced.remove({declared_.destination});
 }
 
-void RenderedFile::set_input(Input input) {
-  for (const auto& [prefix, warning] : input.exclusions) {
-    if (input_ && input_->exclusions.contains(prefix)) continue;
-    LOG_WARN(context_.logger, "a template omits keys that start with its prefix",
-             {"template", declared_.source}, {"error", warning});
-  }
-  input_ = std::move(input);
+void RenderedFile::set_snapshot(Snapshot snapshot) {
+  snapshot_ = std::move(snapshot);
   last_change_ms_ = context_.executor.now_ms();
   if (!std::exchange(outdated_, true)) first_change_ms_ = last_change_ms_;
 }
@@ -42,7 +38,7 @@ void RenderedFile::set_input(Input input) {
 void RenderedFile::poll() {
   const FileState now = file_state(declared_.source);
   const bool at_rest = std::exchange(source_seen_, now) == now;
-  if (!at_rest || !input_ || outdated_) return;
+  if (!at_rest || !snapshot_ || outdated_) return;
   outdated_ = now != source_read_ || file_state(declared_.destination) != destination_left_;
   first_change_ms_ = context_.executor.now_ms();
 }
@@ -52,7 +48,7 @@ uint64_t RenderedFile::quiet_at_ms() const {
 }
 
 int64_t RenderedFile::transaction() const {
-  return input_ && declared_.services.empty() ? input_->modified : 0;
+  return snapshot_ && declared_.services.empty() ? snapshot_->modified : 0;
 }
 
 void RenderedFile::render() {
@@ -64,9 +60,11 @@ void RenderedFile::render() {
 
 Status RenderedFile::try_render() {
   GATEHOUSE_RETURN_IF_ERROR(roll_back());
-  GATEHOUSE_RETURN_IF_ERROR(input_->error);
+  GATEHOUSE_RETURN_IF_ERROR(snapshot_->error);
   GATEHOUSE_RETURN_IF_ERROR(update_sightings());
-  Result<Rendering> rendering = render_source(declared_, *input_);
+  Input input = snapshot_->input();
+  log_exclusions(input);
+  Result<Rendering> rendering = render_source(declared_, input);
   if (!rendering.ok()) return rendering.status();
   for (const auto& [service, why] : rendering->shortages) rendering->warnings.insert(why.message());
   for (const std::string& warning : rendering->warnings) {
@@ -75,8 +73,8 @@ Status RenderedFile::try_render() {
              {"error", warning});
   }
   warnings_ = rendering->warnings;
-  remember_instances(*rendering);
-  GATEHOUSE_RETURN_IF_ERROR(make_up_for_shortages(*rendering));
+  remember_instances(input, *rendering);
+  GATEHOUSE_RETURN_IF_ERROR(make_up_for_shortages(std::move(input), *rendering));
   Result<Destination> found =
       Destination::find(declared_.destination, declared_.mode, destination_);
   if (!found.ok()) return found.status();
@@ -85,12 +83,21 @@ Status RenderedFile::try_render() {
   return Status();
 }
 
-void RenderedFile::remember_instances(const Rendering& rendering) {
+void RenderedFile::log_exclusions(const Input& input) {
+  for (const auto& [prefix, warning] : input.exclusions) {
+    if (exclusions_.contains(prefix)) continue;
+    LOG_WARN(context_.logger, "a template omits keys that start with its prefix",
+             {"template", declared_.source}, {"error", warning});
+  }
+  exclusions_ = input.exclusions;
+}
+
+void RenderedFile::remember_instances(const Input& input, const Rendering& rendering) {
   Input::Services services;
   for (const std::string& name : declared_.services) {
-    if (declared_.min_instances == 0 || input_->all_services) break;
+    if (declared_.min_instances == 0 || input.all_services) break;
     const Input::Services& from =
-        rendering.shortages.contains(name) ? last_instances_ : input_->services;
+        rendering.shortages.contains(name) ? last_instances_ : input.services;
     if (from.contains(name)) services[name] = from.at(name);
   }
   if (std::exchange(last_instances_, services) == services) return;
@@ -100,9 +107,8 @@ void RenderedFile::remember_instances(const Rendering& rendering) {
   }
 }
 
-Status RenderedFile::make_up_for_shortages(Rendering& rendering) {
+Status RenderedFile::make_up_for_shortages(Input input, Rendering& rendering) {
   if (rendering.shortages.empty()) return {};
-  Input input = *input_;
   for (const auto& [service, why] : rendering.shortages) {
     if (!last_instances_.contains(service)) return why.with_context(declared_.source);
     input.services[service] = last_instances_.at(service);
@@ -119,7 +125,7 @@ Status RenderedFile::make_up_for_shortages(Rendering& rendering) {
 // Fails if the file was rendered from a prefix that is lost.
 Status RenderedFile::update_sightings() {
   const Sightings saved = load_sightings(declared_.destination);
-  Sightings sightings = input_->sightings;
+  Sightings sightings = snapshot_->sightings;
   // The template is new, or the operator has deleted the saved sightings to accept the loss.
   std::erase_if(sightings, [&](const auto& entry) {
     return entry.second.lost && !saved.contains(entry.first) && !sightings_unsaved_;

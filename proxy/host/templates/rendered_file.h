@@ -4,7 +4,7 @@
 //   .FILE.new       the staged text
 //   .FILE.rollback  the previous text, while the installed one is not accepted yet
 //   .FILE.reload    a reload is pending
-//   .FILE.origin    see sighting.h
+//   .FILE.origin    see origin_file.h
 //   .FILE.instances see last_instances.h
 //
 // Thread: the executor's, which waits for the disk.
@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -42,7 +43,7 @@ class RenderedFile {
   ~RenderedFile();
 
   const TemplateDeclaration& declared() const { return declared_; }
-  void set_input(Input input);
+  void set_snapshot(Snapshot snapshot);
   // Notices changes to the template and to the file. Call it periodically, between passes.
   void poll();
   bool outdated() const { return outdated_; }
@@ -53,7 +54,7 @@ class RenderedFile {
   // The revision that last changed its keys; 0 if that is unknown or it also uses services.
   int64_t transaction() const;
 
-  // The steps of a pass, in order. render() needs an input. The next three apply if changed().
+  // The steps of a pass, in order. render() needs a snapshot. The next three apply if changed().
   void render();
   Status stage();
   Status install(bool reversibly);
@@ -77,19 +78,21 @@ class RenderedFile {
  private:
   Status try_render();
   // Renders the text with the last instances of each service that has too few.
-  Status make_up_for_shortages(Rendering& rendering);
-  void remember_instances(const Rendering& rendering);
+  Status make_up_for_shortages(Input input, Rendering& rendering);
+  void log_exclusions(const Input& input);
+  void remember_instances(const Input& input, const Rendering& rendering);
   Status update_sightings();
   Status mark_reload_pending() const;
 
   const Context& context_;
   const TemplateDeclaration declared_;
   const std::string reload_path_;
-  std::optional<Input> input_;
+  std::optional<Snapshot> snapshot_;
   std::optional<std::string> text_;         // of the pass, if it differs from the file
   std::optional<Destination> destination_;  // of the pass
   FileState destination_left_;              // by the last pass
   std::set<std::string> warnings_;          // that the log has
+  std::map<std::string, std::string> exclusions_;  // likewise
   Input::Services last_instances_;
   FileState source_seen_;
   FileState source_read_;

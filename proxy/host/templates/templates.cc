@@ -1,18 +1,20 @@
 #include "proxy/host/templates/templates.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
+
+#include "proxy/host/templates/origin_file.h"
 
 namespace gatehouse::templates {
 
-Templates::Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry,
-                     FailingFiles& failing)
-    : upstream_(upstream),
+Templates::Templates(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
+                     metrics::Registry& registry, FailingFiles& failing)
+    : cluster_(cluster),
+      limit_(limit),
       options_(std::move(options)),
       metrics_(registry),
       failing_(failing),
-      context_{thread_[0], commands_, metrics_, upstream.logger(),
+      context_{thread_[0], commands_, metrics_, cluster.logger(),
                [this](const std::string& destination, const Status& status) {
                  failing_.set(destination, !status.ok());
                  const MutexLock lock(mutex_);
@@ -25,63 +27,71 @@ Templates::~Templates() {
 }
 
 void Templates::declare(const std::vector<TemplateDeclaration>& declared) {
-  const std::vector<std::vector<TemplateDeclaration>> wanted = group_by_reload(declared);
-  std::erase_if(groups_, [&](const auto& group) {
-    if (std::count(wanted.begin(), wanted.end(), group.second.declared) > 0) return false;
-    thread_[0].post([this, removed = group.second.declared] {
-      files_.erase(removed.front().destination);
-      for (const TemplateDeclaration& each : removed) failing_.set(each.destination, false);
-      const MutexLock lock(mutex_);
-      for (const TemplateDeclaration& each : removed) results_.erase(each.destination);
-    });
-    return true;
-  });
-  for (const std::vector<TemplateDeclaration>& group : wanted) {
-    if (!groups_.contains(group.front().destination)) add_group(group);
+  const std::vector<Declarations> before = std::exchange(groups_, group_by_reload(declared));
+  std::vector<Declarations> joined = join_by_prefix(groups_, options_);
+  // A feed that is still wanted goes on, and the rest of `joined` is new.
+  feeds_.remove_if([&joined](const Feed& feed) { return std::erase(joined, feed.declared) == 0; });
+  for (const Declarations& group : before) {
+    if (std::ranges::count(groups_, group) == 0) remove_group(group);
   }
+  for (const Declarations& group : groups_) {
+    if (std::ranges::count(before, group) > 0) continue;
+    thread_[0].post(
+        [this, group] { files_.try_emplace(group.front().destination, context_, group); });
+  }
+  for (const Declarations& each : joined) add_feed(each);
 }
 
 void Templates::set_host_address(const std::string& address) {
   options_.host_address = address;
-  for (auto& [name, group] : groups_) {
-    if (group.feed) group.feed->set_host_address(address);
+  for (Feed& feed : feeds_) {
+    if (feed.inputs) feed.inputs->set_host_address(address);
   }
 }
 
-void Templates::add_group(const std::vector<TemplateDeclaration>& declared) {
-  const std::string& name = declared.front().destination;
-  Group& group = groups_[name];
-  group.declared = declared;
-  // Each input is a full copy, so a newer one replaces any that the thread has not taken yet.
-  const auto forward = [this, name, pending = std::make_shared<Inputs>()](Inputs inputs) {
-    {
-      const MutexLock lock(mutex_);
-      pending->swap(inputs);
-      pending->merge(inputs);
-    }
-    thread_[0].post([this, name, pending] {
-      MutexLock lock(mutex_);
-      Inputs latest = std::exchange(*pending, {});
-      lock.unlock();
-      files_.at(name).set_inputs(std::move(latest));
-    });
-  };
-  const auto start_feed = group.lifetime.guard_on(
-      upstream_.executor(), [this, &group, forward](const Sightings& saved) {
-        group.feed.emplace(upstream_, options_, group.declared, saved, forward);
+void Templates::remove_group(const Declarations& group) {
+  thread_[0].post([this, group] {
+    files_.erase(group.front().destination);
+    for (const TemplateDeclaration& each : group) failing_.set(each.destination, false);
+    const MutexLock lock(mutex_);
+    for (const TemplateDeclaration& each : group) results_.erase(each.destination);
+  });
+}
+
+void Templates::add_feed(const Declarations& declared) {
+  Feed& feed = feeds_.emplace_back();
+  feed.declared = declared;
+  const auto start =
+      feed.lifetime.guard_on(cluster_.executor(), [this, &feed](const Sightings& saved) {
+        feed.inputs.emplace(cluster_, limit_, options_, feed.declared, saved,
+                            std::bind_front(&Templates::forward, this));
       });
-  thread_[0].post([this, name, declared, start_feed] {
-    files_.try_emplace(name, context_, declared);
+  thread_[0].post([declared, start] {
     Sightings saved;
     for (const TemplateDeclaration& each : declared) saved.merge(load_sightings(each.destination));
-    start_feed(std::move(saved));
+    start(std::move(saved));
+  });
+}
+
+// A newer snapshot replaces one that the thread has not taken yet, which would keep old keys alive.
+void Templates::forward(Snapshots snapshots) {
+  {
+    const MutexLock lock(mutex_);
+    pending_.swap(snapshots);
+    pending_.merge(snapshots);
+  }
+  thread_[0].post([this] {
+    MutexLock lock(mutex_);
+    const Snapshots latest = std::exchange(pending_, {});
+    lock.unlock();
+    for (auto& [name, files] : files_) files.set_snapshots(latest);
   });
 }
 
 void Templates::describe(debug::Part& part) const {
   std::map<std::string, std::string> sources;
-  for (const auto& [name, group] : groups_) {
-    for (const TemplateDeclaration& each : group.declared) sources[each.destination] = each.source;
+  for (const Declarations& group : groups_) {
+    for (const TemplateDeclaration& each : group) sources[each.destination] = each.source;
   }
   const MutexLock lock(mutex_);
   for (const auto& [destination, source] : sources) {

@@ -1,16 +1,17 @@
 // Templates: the files of this host that are rendered from keys and services.
 //
-// Each group of templates with one reload command has an InputFeed on the upstream's loop, which
-// sends copies to a FileGroup on a separate thread that may wait for the disk.
+// The templates that share a prefix or a reload command have one InputFeed, on the cluster's
+// executor. It sends snapshots to their FileGroups, on a separate thread that may wait for the disk.
 //
 // A file is left alone until all its inputs have been listed: a proxy that starts while the members
 // are away empties nothing.
 //
-// Thread: the upstream's loop.
+// Thread: the cluster's executor.
 #pragma once
 
+#include <list>
 #include <map>
-#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,7 +24,6 @@
 #include "proxy/host/templates/failing_files.h"
 #include "proxy/host/templates/file_group.h"
 #include "proxy/host/templates/input_feed.h"
-#include "proxy/upstream/upstream.h"
 
 namespace gatehouse::templates {
 
@@ -32,7 +32,7 @@ class Templates {
   using Options = InputFeed::Options;
 
   // What is referred to outlives it.
-  Templates(upstream::Upstream& upstream, Options options, metrics::Registry& registry,
+  Templates(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options, metrics::Registry& registry,
             FailingFiles& failing);
   ~Templates();
 
@@ -44,20 +44,24 @@ class Templates {
   void describe(debug::Part& part) const;
 
  private:
-  struct Group {
-    std::vector<TemplateDeclaration> declared;
-    std::optional<InputFeed> feed;  // once the saved sightings have been read
+  struct Feed {
+    Declarations declared;
+    std::optional<InputFeed> inputs;  // once the saved sightings have been read
     env::Lifetime lifetime;
   };
 
-  void add_group(const std::vector<TemplateDeclaration>& declared);
+  void remove_group(const Declarations& group);
+  void add_feed(const Declarations& declared);
+  void forward(Snapshots snapshots);
 
-  upstream::Upstream& upstream_;
+  catalog::Cluster& cluster_;
+  catalog::MemoryLimit& limit_;
   Options options_;
   const Metrics metrics_;
   FailingFiles& failing_;
   mutable Mutex mutex_;
   std::map<std::string, Status> results_ GUARDED_BY(mutex_);  // of the last pass, by destination
+  Snapshots pending_ GUARDED_BY(mutex_);  // that the thread has not taken yet
   loop::LoopThreads thread_{"templates", 1};
 
   // Of that thread.
@@ -65,7 +69,8 @@ class Templates {
   const RenderedFile::Context context_;
   std::map<std::string, FileGroup> files_;  // by first destination
 
-  std::map<std::string, Group> groups_;  // likewise
+  std::vector<Declarations> groups_;
+  std::list<Feed> feeds_;
 };
 
 }  // namespace gatehouse::templates

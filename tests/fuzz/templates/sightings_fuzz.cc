@@ -5,7 +5,7 @@
 
 #include "common/base/check.h"
 #include "proxy/host/templates/last_instances.h"
-#include "proxy/host/catalog/sighting.h"
+#include "proxy/host/templates/origin_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace gatehouse::templates;

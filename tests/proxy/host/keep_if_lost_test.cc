@@ -188,7 +188,7 @@ class KeepIfLost : public ::testing::Test {
   Link reader_link_{sim_, cluster_.target};
   metrics::Registry registry_;
   const Metrics metrics_{registry_};
-  kept::Host kept_host_{sim_, reader_link_, *dialer_, "/skydns", registry_, log::Logger()};
+  catalog::KeptContext kept_host_{sim_, reader_link_, *dialer_, "/skydns", registry_, log::Logger()};
   Declaration web_;
   bool drained_ = false;
   int64_t retention_s_ = 0;  // of the next process
@@ -220,7 +220,7 @@ TEST_F(KeepIfLost, AnUnansweredProbeEndsTheHold) {
   network_.partition("here", "10.0.0.1:80");
   see_expiry_and_lose_members();
   reader_link_.cut = false;
-  EXPECT_LE(pass(60'000), kept::KeptInstances::kReadMs + kept::PortProbes::kTimeoutMs);
+  EXPECT_LE(pass(60'000), catalog::KeptInstances::kReadMs + catalog::PortProbes::kTimeoutMs);
 }
 
 TEST_F(KeepIfLost, OverloadedMembersLeaveNoGap) {
@@ -252,7 +252,7 @@ TEST_F(KeepIfLost, ADrainAppliesWhenOverloadedMembersAnswer) {
 TEST_F(KeepIfLost, ADrainAppliesIfTheMembersNeverAnswer) {
   reader_link_.delay_ms = UINT64_MAX;
   set_drained(true);
-  EXPECT_LE(pass(kKeepMs), kept::KeptInstances::kMaxHoldMs);
+  EXPECT_LE(pass(kKeepMs), catalog::KeptInstances::kMaxHoldMs);
 }
 
 TEST_F(KeepIfLost, WithoutTheFieldNothingIsKept) {
@@ -288,8 +288,8 @@ TEST_F(KeepIfLost, AHungHostLeavesAlthoughItsKernelAccepts) {
   set_port(80, false);
   network_.listen("10.0.0.1:80", sim_, [&](auto stream) { backlog.push_back(std::move(stream)); });
   host_.reset();
-  EXPECT_LE(pass(kKeepMs), kTtlMs + kept::PortProbes::kTimeoutMs + 1000);
-  EXPECT_EQ(std::ssize(backlog), kept::KeptInstances::kMaxFailures);
+  EXPECT_LE(pass(kKeepMs), kTtlMs + catalog::PortProbes::kTimeoutMs + 1000);
+  EXPECT_EQ(std::ssize(backlog), catalog::KeptInstances::kMaxFailures);
 }
 
 TEST_F(KeepIfLost, AServerThatGreetsAndKeepsTheConnectionResponds) {
@@ -521,7 +521,7 @@ TEST_F(KeepIfLost, ADrainOfAKeptInstanceAppliesWhenItReachesTheCluster) {
   expire();
   set_drained(true);
   host_link_.cut = false;
-  EXPECT_LE(pass(30'000), LeasedRecords::kRetryMs + kept::KeptInstances::kReadMs);
+  EXPECT_LE(pass(30'000), LeasedRecords::kRetryMs + catalog::KeptInstances::kReadMs);
 }
 
 TEST_F(KeepIfLost, ARestartedReaderFindsItButDoesNotExtendItsTime) {

@@ -116,7 +116,7 @@ void ProxyHost::send_dns_query() {
 
 void ProxyHost::render(const std::string& destination, const templates::Input& input) {
   ProxyHost& host = *Process::by_destination.at(destination);
-  if (!input.error.ok() || host.kernel_.scheduler().killed()) return;
+  if (host.kernel_.scheduler().killed()) return;
   std::string source;
   for (const char* prefix : kTemplatePrefixes) {
     source.append("{{#keys.").append(prefix).append("}}{{name}}={{{value}}} ");

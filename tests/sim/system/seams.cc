@@ -172,7 +172,7 @@ Status env::notify_supervisor(std::string_view) { return Status(); }
 
 void upgrade::Upgrader::open() {}
 
-void agent::Catalog::open(DeclaredFiles::OnChange on_change) {
+void agent::Store::open(DeclaredFiles::OnChange on_change) {
   on_change_ = on_change;
   system_sim::ProxyHost::follow_declarations(executor_, std::move(on_change));
 }
@@ -183,12 +183,15 @@ Result<net::Address> dns::Server::listen(const net::Address& address, loop::List
 }
 
 void templates::Templates::declare(const std::vector<TemplateDeclaration>& declared) {
-  if (declared.empty()) return groups_.clear();
-  std::optional<InputFeed>& feed = groups_[declared.front().destination].feed;
-  if (feed) return;
-  feed.emplace(upstream_, options_, declared, Sightings(), [](const Inputs& inputs) {
-    for (const auto& [name, input] : inputs) system_sim::ProxyHost::render(name, input);
-  });
+  if (declared.empty()) return feeds_.clear();
+  if (!feeds_.empty()) return;
+  const auto render = [](const Snapshots& snapshots) {
+    for (const auto& [name, snapshot] : snapshots) {
+      if (snapshot.error.ok()) system_sim::ProxyHost::render(name, snapshot.input());
+    }
+  };
+  feeds_.emplace_back().inputs.emplace(cluster_, limit_, options_, declared, catalog::Sightings(),
+                                       render);
 }
 
 // --- Passwords. Even at its lowest cost, bcrypt would dominate the seeds with authentication.

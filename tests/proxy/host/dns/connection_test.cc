@@ -8,6 +8,7 @@
 
 #include "common/codec/fixed.h"
 #include "common/rpc/local_target.h"
+#include "proxy/mirrored_records.h"
 #include "tests/common/loop/support.h"
 #include "tests/common/sim/executor.h"
 #include "tests/common/sim/memory_network.h"
@@ -66,12 +67,13 @@ class ConnectionTest : public ::testing::Test {
   }
 
   env::SimExecutor executor_;
-  mirror::Mirrors mirrors_{{{"/skydns/"}, 1 << 30, kMaxStaleMs}};
+  mirror::Mirrors mirrors_{{.prefixes = {"/skydns/"}, .max_stale_ms = kMaxStaleMs, .internal_prefix = "/skydns/"}};
+  proxy::MirroredRecords records_{executor_, mirrors_};
   rpc::Server server_;
   rpc::LocalTarget members_{server_, executor_};
   metrics::Registry registry_;
   const Zones zones_{{*Name::parse("local")}, "/skydns"};
-  Responder responder_{executor_, zones_, mirrors_, members_, registry_, log::Logger()};
+  Responder responder_{executor_, zones_, records_, members_, registry_, log::Logger()};
   loop::NotingSink heard_;
   std::unique_ptr<env::ByteStream> client_;
   std::unique_ptr<Connection> connection_;

@@ -46,8 +46,9 @@ class RenderedFileTest : public ::testing::Test {
             .check = {check},
             .reload = {"reload"}};
   }
-  void set_input(const Input& input, const std::string& name = "out") {
-    group_->set_inputs({{directory_ + '/' + name, input}});
+  void set_input(const Input& input, const std::string& name = "out", int64_t modified = 0) {
+    group_->set_snapshots(
+        {{directory_ + '/' + name, {.input = [input] { return input; }, .modified = modified}}});
   }
   void set(const std::string& value, uint64_t then_ms = 2000) {
     set_input({.keys = {{"a", value}}});
@@ -277,7 +278,7 @@ TEST_F(RenderedFileTest, AFailureHoldsBackOnlyTheFilesOfItsTransaction) {
     TemplateDeclaration key = fragment("key", "bad");
     if (when == "staged") key.check.emplace_back("{}");
     start({fragment("cert"), key, fragment("out")});
-    for (const char* name : {"cert", "key"}) set_input({.modified = 7}, name);
+    for (const char* name : {"cert", "key"}) set_input({}, name, /*modified=*/7);
     set(when);
     EXPECT_EQ(text("cert"), "no file");
     EXPECT_EQ(text("key"), "no file");

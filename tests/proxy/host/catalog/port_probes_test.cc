@@ -22,12 +22,12 @@ TEST(PortProbes, AStallOfThisProcessFailsNoProbe) {
     Done finish;
   } dialer;
   env::SimExecutor sim;
-  kept::PortProbes probes(sim, dialer);
+  catalog::PortProbes probes(sim, dialer);
   std::optional<bool> result;
   const auto probe = probes.start("a:1", [&](bool accepted) { result = accepted; });
   sim.advance(1);
   // An event loop runs its timers before it polls its sockets.
-  sim.skip(2 * kept::PortProbes::kTimeoutMs);
+  sim.skip(2 * catalog::PortProbes::kTimeoutMs);
   sim.run_until_idle();
   ASSERT_EQ(result, std::nullopt);
   dialer.finish(net::make_memory_pair(sim, sim).first);
@@ -44,14 +44,14 @@ TEST(PortProbes, AreBoundedAndAllFinish) {
     size_t dials = 0;
   } dialer;
   env::SimExecutor sim;
-  kept::PortProbes probes(sim, dialer);
+  catalog::PortProbes probes(sim, dialer);
   size_t failed = 0;
-  std::vector<std::shared_ptr<kept::PortProbes::Probe>> all(3 * kept::PortProbes::kMaxRunning);
+  std::vector<std::shared_ptr<catalog::PortProbes::Probe>> all(3 * catalog::PortProbes::kMaxRunning);
   for (auto& probe : all)
     probe = probes.start("a:1", [&](bool accepted) { failed += accepted ? 0 : 1; });
   sim.advance(1);
-  EXPECT_EQ(dialer.dials, kept::PortProbes::kMaxRunning);
-  sim.advance(3 * kept::PortProbes::kTimeoutMs);
+  EXPECT_EQ(dialer.dials, catalog::PortProbes::kMaxRunning);
+  sim.advance(3 * catalog::PortProbes::kTimeoutMs);
   EXPECT_EQ(failed, all.size());
 }
 
