@@ -57,11 +57,9 @@ Status Lifecycle::prepare(const std::function<Status()>& listen) {
 
 void Lifecycle::serve() {
   parts_.inheritance.sockets.take_over();
-  resume_duties(inherited_duties_);
-  parts_.process.declarations->open([this](agent::Declared declared) {
-    declared_ = std::move(declared);
-    declare();
-  });
+  begin_duties(inherited_duties_);
+  parts_.process.declarations->open(std::bind_front(&Lifecycle::declare, this),
+                                    std::bind_front(&Lifecycle::change_service, this));
   upgrader_.open();
   owns_service_ = true;
   if (parts_.inheritance.predecessor) {
@@ -107,22 +105,33 @@ std::string Lifecycle::suspend_duties() {
   return state;
 }
 
-void Lifecycle::resume_duties(const std::string& state) {
+void Lifecycle::begin_duties(const std::string& state) {
   on_duty_ = true;
   if (parts_.agent) parts_.threads[0].post([agent = parts_.agent, state] { agent->begin(state); });
-  declare();
 }
 
-void Lifecycle::declare() {
-  if (!on_duty_ || !declared_) return;
+void Lifecycle::resume_duties(const std::string& state) {
+  begin_duties(state);
+  declare(parts_.process.declarations->all());
+}
+
+void Lifecycle::declare(agent::Declared all) {
+  if (!on_duty_) return;
   if (parts_.agent == nullptr) {
-    if (declared_ == agent::Declared()) return;
+    if (all == agent::Declared()) return;
     LOG_ERROR(parts_.process.logger,
               "services of this host are not registered: that needs --endpoints",
-              {"services", declared_->services.size()}, {"templates", declared_->templates.size()});
+              {"services", all.services.size()}, {"templates", all.templates.size()});
     return;
   }
-  parts_.threads[0].post([agent = parts_.agent, all = *declared_] { agent->declare(all); });
+  parts_.threads[0].post([agent = parts_.agent, all = std::move(all)] { agent->declare(all); });
+}
+
+// Without an agent, there is no API that could make the change.
+void Lifecycle::change_service(agent::ServiceChange change) {
+  if (!on_duty_ || parts_.agent == nullptr) return;
+  parts_.threads[0].post(
+      [agent = parts_.agent, change = std::move(change)] { agent->change(change); });
 }
 
 // While two processes overlap, either may serve a request that adds or drains a service.

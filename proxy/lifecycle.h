@@ -66,7 +66,9 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   void on_successor_crashed() override { drain(0); }
 
   void await_dns();
-  void declare();
+  void begin_duties(const std::string& state);
+  void declare(agent::Declared all);
+  void change_service(agent::ServiceChange change);
   void follow_declarations();
   void reload_declarations();
   void release();
@@ -87,7 +89,6 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   State state_ = State::kServing;
   bool owns_service_ = false;  // the service manager takes this process for the main one
   bool on_duty_ = false;       // it maintains the host's services and templates
-  std::optional<agent::Declared> declared_;
   std::string inherited_duties_;
   size_t pending_steps_ = 0;
   size_t waves_before_drain_ = 0;

@@ -64,13 +64,7 @@ void Agent::declare(const Declared& declared) {
   metrics_.rejected.set(static_cast<double>(declared.rejected.size()));
   problems_ = declared.rejected;
   registers_ = !declared.services.empty() || !options_.services.group.empty();
-  if (address_.empty() && !host_address_ &&
-      (registers_ || !declared.templates.empty() || options_.services.has_files)) {
-    host_address_.emplace(
-        loop_, cluster_, [this] { return cluster_.endpoints(); },
-        [this](const std::string& address) { on_address(address); });
-  }
-  if (registers_ && !tick_timer_.armed()) tick();
+  prepare(/*needs_address=*/!declared.templates.empty() || options_.services.has_files);
   services_->set_removed(declared.removed);
   services_->declare(declared.services, declared.drained);
   if (std::exchange(seen_resumes_, declared.resumes) != declared.resumes) services_->verify();
@@ -83,6 +77,24 @@ void Agent::declare(const Declared& declared) {
         registry_, *options_.failing_files);
   }
   if (templates_) templates_->declare(declared.templates);
+}
+
+void Agent::change(const ServiceChange& change) {
+  registers_ = true;
+  prepare(/*needs_address=*/true);
+  services_->change(change);
+  if (change.kind != ServiceChange::Kind::kResume) return;
+  ++seen_resumes_;
+  services_->verify();
+}
+
+void Agent::prepare(bool needs_address) {
+  if (address_.empty() && !host_address_ && (registers_ || needs_address)) {
+    host_address_.emplace(
+        loop_, cluster_, [this] { return cluster_.endpoints(); },
+        [this](const std::string& address) { on_address(address); });
+  }
+  if (registers_ && !tick_timer_.armed()) tick();
 }
 
 void Agent::guard_drain(const std::string& id, uint64_t min_healthy, uint64_t deadline_ms,

@@ -63,6 +63,8 @@ class Agent {
   void begin(const std::string& inherited);
   // On duty. Replaces all earlier declarations.
   void declare(const Declared& declared);
+  // After declare().
+  void change(const ServiceChange& change);
   // Deletes the records of a service or of kWholeHost, if enough other instances remain. After a
   // success, they stay deleted until end_guard(), by when the drain should have been declared.
   // `done` may be called at once.
@@ -81,6 +83,7 @@ class Agent {
   void describe_rejected(debug::Part& part) const;
 
  private:
+  void prepare(bool needs_address);
   void on_address(const std::string& address);
   void tick();
 

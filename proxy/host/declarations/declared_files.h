@@ -58,6 +58,15 @@ struct Declared {
   friend bool operator==(const Declared&, const Declared&) = default;
 };
 
+// A change of one service at run time.
+struct ServiceChange {
+  enum class Kind : uint8_t { kAdd, kRemove, kDrain, kResume };
+
+  Kind kind;
+  Declaration service;  // only its name and instance, unless it is added
+  std::string reason;   // of a drain
+};
+
 // Reads the files once.
 Declared read_declared(const Sources& sources);
 

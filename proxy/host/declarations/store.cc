@@ -22,7 +22,8 @@ Store::Store(env::Executor& executor, Sources sources, std::string directory,
       directory_(std::move(directory)),
       logger_(std::move(logger)) {}
 
-void Store::open(DeclaredFiles::OnChange on_change) {
+void Store::open(DeclaredFiles::OnChange on_change, std::function<void(ServiceChange)> on_service) {
+  on_service_ = std::move(on_service);
   load();
   files_.emplace(
       executor_, sources_, logger_,
@@ -92,7 +93,7 @@ Status Store::add(const Declaration& service, const std::string& text) {
   GATEHOUSE_RETURN_IF_ERROR(store(path, text));
   added_[id] = {service, path};
   LOG_INFO(logger_, "added a local service", {"id", id});
-  on_change_(all());
+  on_service_({ServiceChange::Kind::kAdd, service});
   return Status();
 }
 
@@ -105,7 +106,8 @@ Status Store::remove(const std::string& id) {
   Status status;
   if (check_not_in_files(id).ok() && drained_.contains(id)) status = erase_drain(id);
   LOG_INFO(logger_, "removed a local service", {"id", id});
-  on_change_(all());
+  const bool gone = status.ok() && check_not_in_files(id).ok();
+  gone ? report_change(ServiceChange::Kind::kRemove, id) : on_change_(all());
   return status;
 }
 
@@ -133,7 +135,7 @@ Status Store::set_drained(const std::string& id, bool drained, const std::string
   if (id == kWholeHost) leaving_.reset();
   if (!drained) ++resumes_;
   LOG_INFO(logger_, drained ? "drained a local service" : "resumed a local service", {"id", id});
-  on_change_(all());
+  report_change(drained ? ServiceChange::Kind::kDrain : ServiceChange::Kind::kResume, id);
   return Status();
 }
 
@@ -232,6 +234,14 @@ Status Store::check_known(const std::string& id) {
   }
   if (instances.empty()) return not_found("this host has no service " + name + advice);
   return not_found("name one of the instances of " + name + " on this host:" + instances);
+}
+
+void Store::report_change(ServiceChange::Kind kind, const std::string& id) {
+  if (id == kWholeHost) return on_change_(all());
+  const size_t dot = id.find('.');
+  on_service_({kind,
+               {.name = id.substr(dot + 1), .instance = id.substr(0, dot)},
+               drained_.contains(id) ? drained_.at(id) : ""});
 }
 
 Declared Store::all() {

@@ -40,9 +40,10 @@ class Store {
   uint64_t started_ms() const { return started_ms_; }
   const Heartbeats& heartbeats() const { return heartbeats_; }
 
-  // Once, before any change. `on_change` comes from inside it, from inside
-  // the functions below, and when a file has changed.
-  void open(DeclaredFiles::OnChange on_change);
+  // Once, before any change. `on_change` is called from inside it, and then for every change that
+  // `on_service` does not report. Both may be called from inside the functions below.
+  void open(DeclaredFiles::OnChange on_change, std::function<void(ServiceChange)> on_service);
+  Declared all();
   // After open(): reads the directory again, which another process may have changed.
   void reload();
   // See DeclaredFiles::when_current().
@@ -79,7 +80,7 @@ class Store {
   std::string path_for(const std::string& id, std::string_view ending);
   Status check_not_in_files(const std::string& id);
   Status check_known(const std::string& id);
-  Declared all();
+  void report_change(ServiceChange::Kind kind, const std::string& id);
 
   env::Executor& executor_;
   const uint64_t started_ms_ = executor_.now_ms();
@@ -87,6 +88,7 @@ class Store {
   const std::string directory_;
   const log::Logger logger_;
   DeclaredFiles::OnChange on_change_;
+  std::function<void(ServiceChange)> on_service_;
   Declared from_files_;
   std::map<std::string, Added> added_;  // by id
   Drains drained_;

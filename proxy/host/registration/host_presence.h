@@ -35,7 +35,7 @@ class HostPresence {
   std::string set(etcd::HostRecord host);
   size_t bytes() const { return record_.size(); }
 
-  bool is_alive_key(const std::string& key) const { return key.starts_with(keys_.alive()); }
+  bool is_alive_key(const std::string& key) const { return key.starts_with(alive_prefix_); }
   // `lease` is 0 unless the process is stopping. The response has a replaced "lost" record.
   void add_write(etcdserverpb::TxnRequest& txn, const std::string& alive_key, int64_t lease) const;
   void add_delete(etcdserverpb::TxnRequest& txn, const std::string& alive_key) const;
@@ -50,6 +50,7 @@ class HostPresence {
 
  private:
   const etcd::ServiceKeys keys_;
+  const std::string alive_prefix_ = keys_.alive();
   const uint64_t retry_ms_;
   const log::Logger logger_;
   std::string record_;

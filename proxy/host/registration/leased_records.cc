@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/access/credentials.h"
 #include "etcd/client/requests.h"
 #include "etcd/errors.h"
-#include "proxy/upstream/account.h"
 
 namespace gatehouse::agent {
 
@@ -16,7 +16,7 @@ bool is_rejection(const Status& status) {
   return status.code() == StatusCode::kPermissionDenied ||
          status.code() == StatusCode::kResourceExhausted ||
          (status.code() == StatusCode::kInvalidArgument &&
-          !upstream::Account::is_about_token(status.message()));
+          !etcd::is_token_error(status.message()));
 }
 
 // Whether some records of a denied batch may succeed by themselves.
@@ -39,6 +39,7 @@ LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
                              const Options& options, metrics::Gauge written, log::Logger logger,
                              HostPresence* presence, Hooks hooks)
     : executor_(executor),
+      members_(members),
       options_(options),
       count_(written),
       logger_(std::move(logger)),
@@ -46,11 +47,7 @@ LeasedRecords::LeasedRecords(env::Executor& executor, rpc::CallTarget& members,
       hooks_(std::move(hooks)),
       // Three attempts to renew a lease fit into what is left of it.
       caller_(executor, members, std::clamp<uint64_t>(ttl_ms() / 5, 1000, 5000)),
-      probe_at_ms_(options.optional ? std::optional<uint64_t>(0) : std::nullopt),
-      timer_(executor, [this] {
-        if (withdrawn_) return finish_withdrawal(unavailable("no answer in time"));
-        step();
-      }) {}
+      probe_at_ms_(options.optional ? std::optional<uint64_t>(0) : std::nullopt) {}
 
 void LeasedRecords::set(const std::string& key, std::string value, bool claimed) {
   if (records_.wanted.contains(key) && records_.wanted.at(key).value == value) return;
@@ -98,6 +95,50 @@ void LeasedRecords::verify() {
 bool LeasedRecords::verifying(const std::string& key) const {
   return confirmed(key) && records_.wanted.contains(key) &&
          (verifying_ || acknowledged(key) != value(key));
+}
+
+void LeasedRecords::withdraw(UniqueFunction<void()> done) {
+  if (withdrawal_) return;
+  retired_ = true;
+  caller_.cancel();
+  if (!options_.optional) records_.leftovers.clear();  // they expire soon, unlike markers
+  auto report = [this, done = std::move(done)](const Status& status) mutable {
+    const bool logs = records_.lease != 0 && !options_.optional;
+    if (!status.ok() && logs) {
+      LOG_WARN(logger_, "this host's services stay registered until their lease expires",
+               {"ttl-seconds", options_.ttl_s}, {"error", status.message()});
+    } else if (logs) {
+      LOG_INFO(logger_, "deregistered this host's services",
+               {"gone-after-seconds", records_.known.empty() ? 0 : options_.linger_s});
+    }
+    std::exchange(done, nullptr)();
+  };
+  withdrawal_.emplace(executor_, members_, records_,
+                      Withdrawal::Options{options_.linger_s, safe_until_ms()}, std::move(report));
+}
+
+Handover::Lease LeasedRecords::hand_over() {
+  Handover::Lease saved{std::exchange(records_.lease, 0), options_.ttl_s};
+  for (const auto& [key, known] : records_.known) {
+    saved.records[key] = known.overwritten ? "" : known.value.value_or("");
+  }
+  retired_ = true;
+  caller_.cancel();
+  records_.leftovers.clear();
+  return saved;
+}
+
+void LeasedRecords::adopt(const Handover::Lease& saved, int64_t limit_s) {
+  if (saved.id == 0 || saved.ttl_s != options_.ttl_s) return;
+  records_.lease = saved.id;
+  for (const auto& [key, value] : saved.records) {
+    records_.known[key] = {.value = value.empty() ? std::nullopt : std::optional(value),
+                           .adopted = true};
+  }
+  adopted_until_ms_ =
+      executor_.now_ms() + static_cast<uint64_t>(std::min(saved.ttl_s, limit_s)) * 1000;
+  count();
+  step();
 }
 
 void LeasedRecords::step() {
@@ -159,7 +200,7 @@ void LeasedRecords::renew() {
     if (!status.ok()) return on_failure("the lease was not kept alive", status);
     if (granted_ttl_s_ == 0) granted_ttl_s_ = renewed.ttl();
     if (renewed.ttl() <= 0 || renewed.ttl() > granted_ttl_s_) return on_lease_lost();
-    renewed_late_ = may_have_expired();
+    renewed_late_ = executor_.now_ms() >= safe_until_ms();
     renew_at_ms_ = executor_.now_ms() +
                    static_cast<uint64_t>(renewed.ttl()) * 1000 / options_.renewals_per_ttl;
     step();
@@ -167,9 +208,10 @@ void LeasedRecords::renew() {
   caller_.call(client::kLeaseKeepAlive, client::keep_alive_request(records_.lease), done);
 }
 
-bool LeasedRecords::may_have_expired() const {
-  const uint64_t rest_ms = ttl_ms() - ttl_ms() / options_.renewals_per_ttl;
-  return renewed_late_ || (renew_at_ms_ != 0 && executor_.now_ms() >= renew_at_ms_ + rest_ms);
+uint64_t LeasedRecords::safe_until_ms() const {
+  if (renewed_late_) return 0;
+  if (renew_at_ms_ == 0) return UINT64_MAX;
+  return renew_at_ms_ + ttl_ms() - ttl_ms() / options_.renewals_per_ttl;
 }
 
 void LeasedRecords::send(Write write) {
@@ -487,7 +529,7 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
   audit_at_ms_ = 0;
   deletes_first_ = !deletes_first_;  // a full cluster refuses writes, but a drain must still work
   if (why.code() == StatusCode::kPermissionDenied ||
-      upstream::Account::is_about_token(why.message())) {
+      etcd::is_token_error(why.message())) {
     refusal_ = why.message();
     count();
   }
@@ -495,11 +537,14 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
 }
 
 void LeasedRecords::count() {
-  count_.set(static_cast<double>(
-      std::count_if(records_.known.begin(), records_.known.end(), [this](const auto& record) {
-        return refusal_.empty() && record.second.value && problem(record.first).empty() &&
-               !records_.is_presence(record.first);
-      })));
+  size_t written = 0;
+  Cursor all_wanted(records_.wanted);
+  for (const auto& [key, known] : records_.known) {
+    const WantedRecord* const wanted = all_wanted.find(key);
+    const bool has_problem = wanted != nullptr && (!wanted->denial.empty() || known.overwritten);
+    if (known.value && !has_problem && !records_.is_presence(key)) ++written;
+  }
+  count_.set(refusal_.empty() ? static_cast<double>(written) : 0);
 }
 
 }  // namespace gatehouse::agent

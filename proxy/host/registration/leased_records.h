@@ -30,14 +30,16 @@
 #include "common/log/log.h"
 #include "common/metrics/metrics.h"
 #include "etcd/client/call.h"
+#include "proxy/host/registration/handover.h"
 #include "proxy/host/registration/plan.h"
+#include "proxy/host/registration/withdrawal.h"
 
 namespace gatehouse::agent {
 
 class LeasedRecords {
  public:
   static constexpr uint64_t kRetryMs = 1000;
-  static constexpr uint64_t kWithdrawMs = 1000;
+  static constexpr uint64_t kWithdrawMs = Withdrawal::kCallTimeoutMs;
 
   struct Options {
     int64_t ttl_s = 15;
@@ -110,11 +112,11 @@ class LeasedRecords {
   void withdraw(UniqueFunction<void()> done);
   // Makes no more calls, and returns the lease and its keys for another process. Only withdraw()
   // may follow.
-  std::string hand_over();
+  Handover::Lease hand_over();
   // Before any other call. Continues a lease from hand_over(), without a write, which a full cluster
   // would refuse. Keys that are not set() within the TTL, or within `limit_s` if that is shorter,
   // are deleted. Ignores a lease with another TTL.
-  void adopt(const std::string& saved, int64_t limit_s = INT64_MAX);
+  void adopt(const Handover::Lease& saved, int64_t limit_s = INT64_MAX);
 
  private:
   // Does what is due next, if anything is.
@@ -141,14 +143,13 @@ class LeasedRecords {
   void check_presence_permission();
   // Whether a lease with these keys belongs to another client.
   bool is_foreign(const google::protobuf::RepeatedPtrField<std::string>& keys) const;
-  bool may_have_expired() const;
+  // From when the lease may have expired.
+  uint64_t safe_until_ms() const;
   void count();
-  // Then revokes the lease, unless there was an `error`: the keys then stay until it expires.
-  void send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error = {});
-  void finish_withdrawal(const Status& status);
   uint64_t ttl_ms() const { return static_cast<uint64_t>(options_.ttl_s) * 1000; }
 
   env::Executor& executor_;
+  rpc::CallTarget& members_;
   const Options options_;
   const metrics::Gauge count_;
   const log::Logger logger_;
@@ -171,8 +172,8 @@ class LeasedRecords {
   uint64_t retry_at_ms_ = 0;
   uint64_t audit_at_ms_ = 0;
   std::optional<std::string> audited_key_;  // while keys are read back: the last one so far
-  env::Timer timer_;
-  std::optional<UniqueFunction<void()>> withdrawn_;  // who waits for the withdrawal
+  env::Timer timer_{executor_, [this] { step(); }};
+  std::optional<Withdrawal> withdrawal_;
   env::Lifetime lifetime_;
 };
 

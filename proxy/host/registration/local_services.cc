@@ -25,11 +25,9 @@ LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, 
       context_{{executor, dialer, commands, std::move(support)}, metrics, logger},
       members_(members),
       survey_(executor, members, dialer, keys_,
-              std::bind_front(&LocalServices::concerns_this_host, this),
-              [this] {
-                reconcile_all();
-                if (alive_key_.empty()) publish_host();
-              }),
+              {std::bind_front(&LocalServices::concerns_this_host, this),
+               [this](const std::string& key) { return instance_at(key) != nullptr; },
+               std::bind_front(&LocalServices::on_surveyed, this)}),
       records_(executor, members, options_.lease, metrics.registered, logger, &presence_,
                {std::bind_front(&LocalServices::on_taken, this),
                 std::bind_front(&LocalServices::on_written, this),
@@ -54,17 +52,43 @@ void LocalServices::declare(std::vector<Declaration> services, Drains drained) {
   for (Declaration& service : services) {
     const std::string key = record_key(options_.prefix, options_.domain, service);
     instances_.insert(former.extract(key));
-    LocalInstance& instance = instances_[key];
-    if (instance.checks && instance.service.owner != service.owner) {
-      statuses_.erase(status_key(instance, instance.key));
-    }
-    instance.service = std::move(service);
+    set_service(instances_[key], std::move(service));
   }
-  for (auto& [key, instance] : former) {
-    reconcile(instance, {.state = State::kRemoved});
-    for (const Read& read : reads_for(instance, {.state = State::kRemoved})) survey_.forget(read);
-  }
+  for (auto& [key, instance] : former) retire(instance);
   update();
+}
+
+void LocalServices::change(const ServiceChange& change) {
+  using Kind = ServiceChange::Kind;
+  if (retired_) return;
+  const std::string key = record_key(options_.prefix, options_.domain, change.service);
+  if (change.kind == Kind::kAdd) set_service(instances_[key], change.service);
+  if (change.kind == Kind::kDrain) drained_[change.service.id()] = change.reason;
+  if (change.kind == Kind::kResume || change.kind == Kind::kRemove) {
+    drained_.erase(change.service.id());
+  }
+  const auto instance = instances_.find(key);
+  if (instance == instances_.end()) return;
+  if (change.kind == Kind::kRemove) {
+    retire(instances_.extract(instance).mapped());
+  } else {
+    update(key, instance->second);
+    reconcile(instance->second);
+  }
+  publish_host();
+}
+
+void LocalServices::set_service(LocalInstance& instance, Declaration service) {
+  if (instance.checks && instance.service.owner != service.owner) {
+    statuses_.erase(status_key(instance, instance.key));
+  }
+  instance.service = std::move(service);
+}
+
+// It is no longer among `instances_`.
+void LocalServices::retire(LocalInstance& instance) {
+  reconcile(instance, {.state = State::kRemoved});
+  for (const Read& read : reads_for(instance, {.state = State::kRemoved})) survey_.forget(read);
 }
 
 void LocalServices::set_host_address(const std::string& address) {
@@ -72,37 +96,41 @@ void LocalServices::set_host_address(const std::string& address) {
 }
 
 void LocalServices::update() {
-  for (auto& [plain_key, instance] : instances_) {
-    const Declaration& service = instance.service;
-    const std::string& host = service.address.empty() ? host_address_ : service.address;
-    const bool changed =
-        !instance.checks || instance.checks->service() != service || instance.host != host;
-    if (changed && (!host.empty() || instance.host.empty())) {
-      instance.host = host;
-      instance.keys = instance_keys(plain_key, service, host);
-      instance.plain_status = status_key(instance, plain_key);
-      if (instance.used_keys.insert(plain_key).second) instance.key = plain_key;
-      // After an upgrade, the adopted lease shows which name the previous process used.
-      for (const std::string& key : {instance.keys.full, instance.keys.with_address}) {
-        if (!instance.inherits || instances_.contains(key) || !records_.written(key)) continue;
-        instance.key = *instance.used_keys.insert(key).first;
-      }
-      instance.checks.reset();  // first, because it removes its metrics
-      instance.checks = std::make_unique<Instance>(context_, service, host, inherited_,
-                                                   [this, own = &instance] { reconcile(*own); });
-    }
-    instance.checks->set_drain(drain_of(drained_, service));
-  }
+  for (auto& [plain_key, instance] : instances_) update(plain_key, instance);
   if (!instances_.empty() && !host_address_.empty()) inherited_.clear();
   reconcile_all();
   publish_host();
 }
 
+void LocalServices::update(const std::string& plain_key, LocalInstance& instance) {
+  const Declaration& service = instance.service;
+  const std::string& host = service.address.empty() ? host_address_ : service.address;
+  const bool changed =
+      !instance.checks || instance.checks->service() != service || instance.host != host;
+  if (changed && (!host.empty() || instance.host.empty())) {
+    instance.host = *addresses_.insert(host).first;
+    instance.keys = instance_keys(plain_key, service, host);
+    instance.plain_status = status_key(instance, plain_key);
+    if (instance.used_keys.insert(plain_key).second) instance.key = plain_key;
+    // After an upgrade, the adopted lease shows which name the previous process used.
+    for (const std::string& key : {instance.keys.full, instance.keys.with_address}) {
+      if (!instance.inherits || instances_.contains(key) || !records_.written(key)) continue;
+      instance.key = *instance.used_keys.insert(key).first;
+    }
+    instance.checks.reset();  // first, because it removes its metrics
+    instance.checks = std::make_unique<Instance>(context_, service, host, inherited_,
+                                                 [this, own = &instance] { reconcile(*own); });
+  }
+  instance.checks->set_drain(drain_of(drained_, service));
+  if (!audit_timer_.armed()) audit_timer_.arm(ttl_ms_);
+}
+
 void LocalServices::set_leaving(const std::string& id, bool leaving) {
   for (auto& [key, instance] : instances_) {
-    if (id == kWholeHost || id == instance.service.id()) instance.leaving = leaving;
+    if (id != kWholeHost && id != instance.service.id()) continue;
+    instance.leaving = leaving;
+    reconcile(instance);
   }
-  reconcile_all();
 }
 
 // ---- reconciling
@@ -117,10 +145,12 @@ void LocalServices::on_reconnected() {
 }
 
 void LocalServices::audit(Read::Repeat least) {
+  addresses_.clear();
   for (const auto& [key, instance] : instances_) {
+    addresses_.insert(instance.host);
     if (retired_ || instance.host.empty()) continue;
     for (const Read& read : reads_for(instance, gather(instance, {}))) {
-      survey_.result(read, /*again=*/read.repeat >= least);
+      survey_.result(read, key, /*again=*/read.repeat >= least);
     }
   }
   reconcile_all();
@@ -128,8 +158,16 @@ void LocalServices::audit(Read::Repeat least) {
 
 void LocalServices::reconcile_all() {
   if (!audit_timer_.armed() && !instances_.empty()) audit_timer_.arm(ttl_ms_);
-  clear_former_markers();
+  reconcile_former();
   for (auto& [key, instance] : instances_) reconcile(instance);
+}
+
+void LocalServices::on_surveyed(const std::set<std::string>& readers) {
+  if (readers.contains(kWholeHost)) reconcile_former();
+  for (const std::string& key : readers) {
+    if (instances_.contains(key)) reconcile(instances_.at(key));
+  }
+  if (alive_key_.empty()) publish_host();
 }
 
 // `known` has the facts that only the caller has: a rival, or a state that overrides the checks.
@@ -159,15 +197,20 @@ Facts LocalServices::gather(const LocalInstance& instance, Facts facts) {
   }
   facts.claimed = !records_.value(instance.key).empty();
   facts.acknowledged = records_.acknowledged(instance.key);
+  const auto add = [&](const Finding& found) {
+    const LocalInstance* const owner = instance_at(found.key);
+    if (owner != nullptr && owner != &instance) return;
+    Finding& fact = facts.findings.emplace_back(found);
+    fact.ours = found.marker ? has_marker(found.key) : records_.is_own_lease(found.lease);
+  };
   for (const Read& read : reads_for(instance, facts)) {
-    const std::vector<Finding>* const result = survey_.result(read);
+    const Survey::Found* const result = survey_.result(read, instance.keys.plain);
     facts.surveyed = facts.surveyed && result != nullptr;
     if (result == nullptr) continue;
-    for (const Finding& found : *result) {
-      const LocalInstance* const owner = instance_at(found.key);
-      if (owner != nullptr && owner != &instance) continue;
-      Finding& fact = facts.findings.emplace_back(found);
-      fact.ours = found.marker ? has_marker(found.key) : records_.is_own_lease(found.lease);
+    for (const auto& [key, found] : result->others) add(found);
+    if (result->owned.empty()) continue;
+    for (const std::string& key : possible_keys(instance)) {
+      if (result->owned.contains(key)) add(result->owned.at(key));
     }
   }
   return facts;
@@ -215,7 +258,7 @@ void LocalServices::carry_out(LocalInstance& instance, const Step& step) {
       if (!leftover_timer_.armed()) leftover_timer_.arm(kLeftoverPollMs);
       return;
     case Step::Kind::kProbe:
-      return survey_.probe(key);
+      return survey_.probe(key, instance.keys.plain);
   }
 }
 
@@ -243,9 +286,8 @@ bool LocalServices::has_marker(const std::string& key) const {
 }
 
 bool LocalServices::concerns_this_host(const Finding& found) const {
-  const auto leads_to = [&](const auto& each) { return each.second.host == found.record.host; };
   return records_.is_own_lease(found.lease) || former_.contains(directory_of(found.key)) ||
-         std::ranges::any_of(instances_, leads_to);
+         addresses_.contains(found.record.host);
 }
 
 void LocalServices::on_taken(const std::string& key, const std::string& value, bool lingering) {
@@ -284,6 +326,64 @@ void LocalServices::put_status(const LocalInstance& instance, const std::string&
   const auto before = etcd::parse_status_record(statuses_.value(key));
   status.since = before && before->state == status.state ? before->since : etcd::utc_now();
   statuses_.set(key, etcd::service_status_value(status));
+}
+
+// ---- services that were removed while no process was running
+//
+// The previous process's host record lists them. It may be missing, or belong to another host name,
+// so the copies of the services files are a second source.
+
+bool LocalServices::read_former_host(const std::string& id) {
+  bool answered = true;
+  for (const std::string& key : {keys_.known() + id, keys_.lost() + id}) {
+    const Survey::Found* const found = survey_.result({key, /*markers=*/false}, kWholeHost);
+    answered = answered && found != nullptr;
+    if (found == nullptr || !found->others.contains(key)) continue;
+    const auto host = etcd::parse_host_record(key, found->others.at(key).value);
+    survey_.settle(key, /*marker=*/false);
+    if (!host) continue;
+    for (const auto& [path, instance] : host->instances) {
+      former_[keys_.record_key(path)].insert(instance.address);
+    }
+  }
+  reconcile_former();
+  return answered;
+}
+
+void LocalServices::reconcile_former() {
+  if (retired_ || !has_declarations_ || host_address_.empty()) return;
+  for (const Declaration& service : std::exchange(removed_, {})) {
+    const std::string directory = service_key(options_.prefix, options_.domain, service.name);
+    const std::string& host = service.address.empty() ? host_address_ : service.address;
+    const auto listed = etcd::parse_live_record(record_value(service, host));
+    if (listed) former_[directory].insert(listed->address);
+    survey_.forget({directory, /*markers=*/true});  // an earlier result omits other addresses
+  }
+  std::erase_if(former_, [this](const auto& each) {
+    const auto& [key, addresses] = each;
+    if (is_declared(key)) return true;
+    const Survey::Found* const found = survey_.result({key, /*markers=*/true}, kWholeHost);
+    if (found == nullptr) return false;
+    std::vector<Finding> markers;
+    for (const auto& [place, marker] : found->others) {
+      if (!is_declared(place)) markers.emplace_back(marker).ours = has_marker(place);
+    }
+    for (const Step& step : steps_for_former(addresses, markers)) {
+      marker_lease(step.keep_s).erase_inherited(keys_.marker_key(step.key), step.value);
+    }
+    survey_.forget({key, /*markers=*/true});
+    return true;
+  });
+}
+
+bool LocalServices::is_declared(const std::string& key) const {
+  const std::string directory = directory_of(key);
+  if (instances_.contains(key)) return true;
+  for (auto each = instances_.lower_bound(directory);
+       each != instances_.end() && each->first.starts_with(directory); ++each) {
+    if (key == each->second.keys.with_address || key == each->second.keys.full) return true;
+  }
+  return false;
 }
 
 // ---- the host's record
@@ -361,6 +461,41 @@ void LocalServices::observe_hosts() {
 void LocalServices::retry_presence() {
   presence_.retry(executor_.now_ms());
   presence_timer_.arm(ttl_ms_);
+}
+
+// ---- the end of the process
+
+void LocalServices::withdraw(UniqueFunction<void()> done) {
+  for (auto& [key, instance] : instances_) reconcile(instance, {.state = State::kStopping});
+  retired_ = true;
+  lost_hosts_.reset();
+  auto pending = std::make_shared<std::pair<size_t, UniqueFunction<void()>>>(2 + markers_.size(),
+                                                                             std::move(done));
+  const auto finish = [pending] {
+    if (--pending->first == 0) pending->second();
+  };
+  for (auto& [keep_s, lease] : markers_) lease.withdraw(finish);
+  records_.withdraw(finish);
+  statuses_.withdraw(finish);
+}
+
+std::string LocalServices::hand_over() {
+  retired_ = true;
+  lost_hosts_.reset();
+  Handover handover{records_.hand_over(), statuses_.hand_over(), {}, inherited_};
+  for (auto& [keep_s, lease] : markers_) handover.markers[keep_s] = lease.hand_over();
+  for (const auto& [key, instance] : instances_) instance.checks->save(handover.verdicts);
+  return handover.format();
+}
+
+void LocalServices::take_over(const std::string& state) {
+  Handover handover = Handover::parse(state);
+  records_.adopt(handover.records);
+  statuses_.adopt(handover.statuses);
+  for (const auto& [keep_s, lease] : handover.markers) {
+    marker_lease(keep_s).adopt(lease, options_.lease.ttl_s);
+  }
+  inherited_ = std::move(handover.verdicts);
 }
 
 // ---- /debug/services

@@ -50,6 +50,8 @@ class LocalServices {
 
   // Replaces all declarations. An unchanged service keeps its checks and their results.
   void declare(std::vector<Declaration> services, Drains drained = {});
+  // After declare(). Its cost does not depend on the number of services.
+  void change(const ServiceChange& change);
   // The services that were removed from the files while no process was running. Their markers are
   // deleted. It has no effect after the first declare().
   void set_removed(const std::vector<Declaration>& services) {
@@ -86,9 +88,14 @@ class LocalServices {
   void describe(debug::Part& part) const;
 
  private:
+  void set_service(LocalInstance& instance, Declaration service);
+  void retire(LocalInstance& instance);
   void update();
+  void update(const std::string& plain_key, LocalInstance& instance);
   void audit(Read::Repeat least);
   void reconcile_all();
+  // Each reader is the plain key of an instance, or kWholeHost.
+  void on_surveyed(const std::set<std::string>& readers);
   void reconcile(LocalInstance& instance, const Facts& known = {});
   Facts gather(const LocalInstance& instance, Facts facts);
   void rename(LocalInstance& instance, const std::string& key, bool same_host);
@@ -107,7 +114,9 @@ class LocalServices {
 
   // False until the members have answered. The previous host record must not be replaced before.
   bool read_former_host(const std::string& id);
-  void clear_former_markers();
+  void reconcile_former();
+  // Whether it is one of the possible_keys() of an instance.
+  bool is_declared(const std::string& key) const;
 
   void publish_host();
   etcd::HostRecord host_record() const;
@@ -123,6 +132,7 @@ class LocalServices {
   const uint64_t started_ms_ = executor_.now_ms();
   std::map<std::string, LocalInstance> instances_;  // by plain key
   std::string host_address_;                        // "": not known yet
+  std::set<std::string> addresses_;  // of the instances, and of any removed since the last audit
   Drains drained_;
   Verdicts inherited_;
   std::vector<Declaration> removed_;  // until this host's address is known

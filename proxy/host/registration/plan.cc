@@ -14,9 +14,10 @@ bool is_full(const Records& records, const TxnRequest& txn) {
 
 std::optional<Write> next_put(const Records& records) {
   Write write{Write::Kind::kPut};
+  Cursor all_known(records.known);
   for (const auto& [key, wanted] : records.wanted) {
-    const auto known = records.known.find(key);
-    if (known != records.known.end() && known->second.value == wanted.value) continue;
+    const KnownRecord* const known = all_known.find(key);
+    if (known != nullptr && known->value == wanted.value) continue;
     if (!wanted.denial.empty()) continue;
     if (records.is_presence(key) && records.presence->suspended()) continue;
     const Write::Kind kind = wanted.claimed ? Write::Kind::kClaim : Write::Kind::kPut;
@@ -54,8 +55,9 @@ std::optional<Write> next_delete(const Records& records) {
     write.records.emplace_back(key, "");
     return *write.request.add_success()->mutable_request_txn();
   };
+  Cursor wanted(records.wanted);
   for (const auto& [key, known] : records.known) {
-    if (records.wanted.contains(key) || known.adopted || known.denied) continue;
+    if (wanted.find(key) != nullptr || known.adopted || known.denied) continue;
     TxnRequest& deletion = add(key);
     deletion = deletion_of(records, key, records.lease);
     if (known.drained) {

@@ -60,6 +60,26 @@ struct Records {
   }
 };
 
+// Looks up ascending keys in a map, in linear time altogether.
+template <typename Value>
+class Cursor {
+ public:
+  explicit Cursor(const std::map<std::string, Value>& map) : next_(map.begin()), end_(map.end()) {}
+
+  // Null if the map does not have the key.
+  const Value* find(const std::string& key) {
+    for (; next_ != end_; ++next_) {
+      const int order = next_->first.compare(key);
+      if (order >= 0) return order == 0 ? &(next_++)->second : nullptr;
+    }
+    return nullptr;
+  }
+
+ private:
+  typename std::map<std::string, Value>::const_iterator next_;
+  const typename std::map<std::string, Value>::const_iterator end_;
+};
+
 struct Write {
   enum class Kind : uint8_t { kPut, kClaim, kDelete, kDeleteLeftover };
 

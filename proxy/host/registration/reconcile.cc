@@ -14,11 +14,6 @@ bool is_down(State state) {
   return state == State::kFailing || state == State::kDrained || state == State::kRemoved;
 }
 
-// Every key that the instance may have had at this address, in any process.
-std::set<std::string> possible_keys(const LocalInstance& instance) {
-  return {instance.keys.plain, instance.key, instance.keys.with_address, instance.keys.full};
-}
-
 bool wants_plain_key(const LocalInstance& instance, const Facts& facts) {
   return facts.state == State::kHealthy && instance.key != instance.keys.plain &&
          instance.key != instance.keys.full;
@@ -104,6 +99,10 @@ void add_registration(const LocalInstance& instance, const Facts& facts, const s
 
 }  // namespace
 
+std::set<std::string> possible_keys(const LocalInstance& instance) {
+  return {instance.keys.plain, instance.key, instance.keys.with_address, instance.keys.full};
+}
+
 // A directory can hold a whole fleet, so it is read only for what a restart or restore has left.
 std::vector<Read> reads_for(const LocalInstance& instance, const Facts& facts) {
   using Repeat = Read::Repeat;
@@ -168,6 +167,18 @@ std::vector<Step> steps_for(const LocalInstance& instance, const Facts& facts) {
     } else if (is_stale_marker(instance, facts, found, registered)) {
       steps.push_back({Kind::kDeleteLeftoverMarker, found.key, found.value, found.record.keep_s});
     }
+  }
+  return steps;
+}
+
+std::vector<Step> steps_for_former(const std::set<std::string>& addresses,
+                                   const std::vector<Finding>& markers) {
+  std::vector<Step> steps;
+  for (const Finding& marker : markers) {
+    const auto instance = etcd::parse_live_record(marker.value);
+    if (marker.ours || marker.record.keep_s == 0) continue;
+    if (!instance || !addresses.contains(instance->address)) continue;
+    steps.push_back({Kind::kDeleteLeftoverMarker, marker.key, marker.value, marker.record.keep_s});
   }
   return steps;
 }

@@ -104,10 +104,16 @@ struct Step {
   uint32_t keep_s = 0;  // of a marker
 };
 
+// Every key that the instance may have had at this address, in any process.
+std::set<std::string> possible_keys(const LocalInstance& instance);
 // Uses neither `facts.surveyed` nor `facts.findings`.
 std::vector<Read> reads_for(const LocalInstance& instance, const Facts& facts);
 // The key to use. If it is another one, the facts must be gathered again before steps_for().
 std::string choose_key(const LocalInstance& instance, const Facts& facts);
 std::vector<Step> steps_for(const LocalInstance& instance, const Facts& facts);
+// For a service that was removed while no process was running, and had one of these addresses. Other
+// hosts would keep its instance. `markers` are those that belong to no declared instance.
+std::vector<Step> steps_for_former(const std::set<std::string>& addresses,
+                                   const std::vector<Finding>& markers);
 
 }  // namespace gatehouse::agent

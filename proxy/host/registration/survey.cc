@@ -8,40 +8,48 @@
 namespace gatehouse::agent {
 
 Survey::Survey(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
-               const etcd::ServiceKeys& keys, std::function<bool(const Finding&)> concerns,
-               std::function<void()> on_change)
+               const etcd::ServiceKeys& keys, Owner owner)
     : keys_(keys),
-      concerns_(std::move(concerns)),
-      on_change_(std::move(on_change)),
+      owner_(std::move(owner)),
       probes_(executor, dialer),
       caller_(executor, members, /*timeout_ms=*/5000),
       timer_(executor, [this] { read_next(); }) {}
 
-const std::vector<Finding>* Survey::result(const Read& read, bool again) {
-  Entry& entry = entries_[{read.key, read.markers}];
-  entry.due = entry.due || again;
-  if (entry.due && !caller_.busy() && !timer_.armed()) timer_.arm(0);
+const Survey::Found* Survey::result(const Read& read, const std::string& reader, bool again) {
+  const Id id{read.key, read.markers};
+  const Entry& entry = entries_[id];
+  if (!entry.result || again || due_.contains(id)) {
+    due_[id].insert(reader);
+    if (!caller_.busy() && !timer_.armed()) timer_.arm(0);
+  }
   return entry.result ? &*entry.result : nullptr;
 }
 
+// A read that is due stays so, because other readers may be waiting for it.
+void Survey::forget(const Read& read) { entries_.erase({read.key, read.markers}); }
+
 void Survey::settle(const std::string& key, bool marker) {
-  for (auto& [id, entry] : entries_) {
-    if (id.second != marker || !entry.result || !key.starts_with(id.first)) continue;
-    std::erase_if(*entry.result, [&key](const Finding& each) { return each.key == key; });
+  // The key itself, and then each directory above it.
+  for (size_t size = key.size(); size > 1; size = key.rfind('/', size - 2) + 1) {
+    const auto entry = entries_.find({key.substr(0, size), marker});
+    if (entry == entries_.end() || !entry->second.result) continue;
+    entry->second.result->owned.erase(key);
+    entry->second.result->others.erase(key);
   }
 }
 
-void Survey::probe(const std::string& key) {
+void Survey::probe(const std::string& key, const std::string& reader) {
   Entry& entry = entries_.at({key, true});
-  if (entry.probe || !entry.result || entry.result->empty()) return;
-  const Finding& marker = entry.result->front();
-  const auto done = [this, &entry, value = marker.value](bool responds) {
-    entry.probe.reset();
-    for (Finding& each : *entry.result) {
+  if (entry.probe || !entry.result || !entry.result->owned.contains(key)) return;
+  const Finding& marker = entry.result->owned.at(key);
+  const auto done = [this, &entry, reader, value = marker.value](bool responds) {
+    const std::set<std::string> readers{reader};
+    for (auto& [place, each] : entry.result->owned) {
       if (each.value != value) continue;
       each.process = responds ? Finding::Process::kResponds : Finding::Process::kSilent;
     }
-    on_change_();
+    entry.probe.reset();
+    owner_.on_results(readers);
   };
   const net::Address address{.host = marker.record.host, .port = marker.record.port};
   entry.probe = probes_.start(address.to_string(), done, catalog::KeptInstances::kMaxFailures);
@@ -51,8 +59,7 @@ void Survey::read_next() {
   constexpr uint64_t kRetryMs = 1000;
   etcdserverpb::TxnRequest request;
   std::vector<Id> asked;
-  for (const auto& [id, entry] : entries_) {
-    if (!entry.due) continue;
+  for (const auto& [id, readers] : due_) {
     const auto& [key, markers] = asked.emplace_back(id);
     if (key.ends_with('/')) {
       *request.add_success()->mutable_request_range() =
@@ -74,22 +81,22 @@ void Survey::read_next() {
     if (split) batch_ = asked.size() / 2;
     timer_.arm(status.ok() || denied || split ? 0 : kRetryMs);
     if (split || (!status.ok() && !denied)) return;
+    std::set<std::string> readers;
     for (int i = 0; i < std::ssize(asked); ++i) {
+      readers.merge(due_.extract(asked[i]).mapped());
       const auto entry = entries_.find(asked[i]);
       if (entry == entries_.end()) continue;
-      entry->second.due = false;
       entry->second.result = i < answer.responses_size()
                                  ? findings_in(asked[i], answer.responses(i).response_range())
-                                 : std::vector<Finding>();
+                                 : Found();
     }
-    on_change_();
+    owner_.on_results(readers);
   });
 }
 
-std::vector<Finding> Survey::findings_in(const Id& id,
-                                         const etcdserverpb::RangeResponse& response) const {
+Survey::Found Survey::findings_in(const Id& id, const etcdserverpb::RangeResponse& response) const {
   const auto& [key, markers] = id;
-  std::vector<Finding> findings;
+  Found findings;
   for (const mvccpb::KeyValue& pair : response.kvs()) {
     Finding found{.key = markers ? keys_.record_of_marker(pair.key()) : pair.key(),
                   .marker = markers,
@@ -98,7 +105,8 @@ std::vector<Finding> Survey::findings_in(const Id& id,
     // Below a directory of markers are also status records, and the markers of other services.
     if (markers && (found.key.empty() || found.key.find('/', key.size()) != key.npos)) continue;
     if (!etcd::read_live_record(found.value, found.record).ok()) found.record = {};
-    if (found.key == key || concerns_(found)) findings.push_back(std::move(found));
+    if (found.key != key && !owner_.concerns(found)) continue;
+    (owner_.has_instance(found.key) ? findings.owned : findings.others)[found.key] = found;
   }
   return findings;
 }

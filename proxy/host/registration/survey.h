@@ -8,6 +8,8 @@
 
 #include <functional>
 #include <map>
+#include <set>
+#include <string>
 #include <utility>
 
 #include "etcd/client/call.h"
@@ -20,37 +22,49 @@ namespace gatehouse::agent {
 
 class Survey {
  public:
-  // Of a directory, only what `concerns` this host is kept. `on_change` is called from a later turn
-  // when there are new results. The references outlive it.
+  // Findings, by key. A directory can have thousands, so each instance looks up only its own among
+  // those that are `owned`.
+  struct Found {
+    std::map<std::string, Finding> owned;
+    std::map<std::string, Finding> others;
+  };
+  // The callbacks.
+  struct Owner {
+    // Of a directory, only what concerns this host is kept.
+    std::function<bool(const Finding&)> concerns;
+    std::function<bool(const std::string& key)> has_instance;
+    // From a later turn, with the readers for which there are new results.
+    std::function<void(const std::set<std::string>& readers)> on_results;
+  };
+
+  // The references outlive it.
   Survey(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
-         const etcd::ServiceKeys& keys, std::function<bool(const Finding&)> concerns,
-         std::function<void()> on_change);
+         const etcd::ServiceKeys& keys, Owner owner);
 
   // The latest result, or null if there is none yet. The first call starts the read, and so does
-  // one with `again`.
-  const std::vector<Finding>* result(const Read& read, bool again = false);
-  void forget(const Read& read) { entries_.erase({read.key, read.markers}); }
+  // one with `again`. While a read is due, `reader` is noted for its result.
+  const Found* result(const Read& read, const std::string& reader, bool again = false);
+  void forget(const Read& read);
   // Removes a finding that has been dealt with from all results.
   void settle(const std::string& key, bool marker);
   // Sets Finding::process of the marker that has been found at this key.
-  void probe(const std::string& key);
+  void probe(const std::string& key, const std::string& reader);
 
  private:
   using Id = std::pair<std::string, bool>;  // Read::key and Read::markers
   struct Entry {
-    std::optional<std::vector<Finding>> result;
-    bool due = true;
+    std::optional<Found> result;
     std::shared_ptr<catalog::PortProbes::Probe> probe;
   };
 
   void read_next();
-  std::vector<Finding> findings_in(const Id& id, const etcdserverpb::RangeResponse& response) const;
+  Found findings_in(const Id& id, const etcdserverpb::RangeResponse& response) const;
 
   const etcd::ServiceKeys& keys_;
-  const std::function<bool(const Finding&)> concerns_;
-  const std::function<void()> on_change_;
+  const Owner owner_;
   catalog::PortProbes probes_;
   std::map<Id, Entry> entries_;
+  std::map<Id, std::set<std::string>> due_;  // with their readers
   size_t batch_ = kMaxOperations;
   client::SerialCaller caller_;
   env::Timer timer_;

@@ -1,9 +1,9 @@
-// The last calls of a process that stops.
+#include "proxy/host/registration/withdrawal.h"
+
 #include <utility>
 
 #include "etcd/client/requests.h"
 #include "etcd/errors.h"
-#include "proxy/host/registration/local_services.h"
 
 namespace gatehouse::agent {
 namespace {
@@ -20,67 +20,59 @@ bool split_first(std::vector<etcdserverpb::TxnRequest>& writes) {
 
 }  // namespace
 
-void LocalServices::withdraw(UniqueFunction<void()> done) {
-  for (auto& [key, instance] : instances_) reconcile(instance, {.state = Facts::State::kStopping});
-  retired_ = true;
-  lost_hosts_.reset();
-  auto pending = std::make_shared<std::pair<size_t, UniqueFunction<void()>>>(2 + markers_.size(),
-                                                                             std::move(done));
-  const auto finish = [pending] {
-    if (--pending->first == 0) pending->second();
-  };
-  for (auto& [keep_s, lease] : markers_) lease.withdraw(finish);
-  records_.withdraw(finish);
-  statuses_.withdraw(finish);
-}
-
-void LeasedRecords::withdraw(UniqueFunction<void()> done) {
-  if (withdrawn_) return;
-  withdrawn_ = std::move(done);
-  retired_ = true;
-  caller_.cancel();
-  if (!options_.optional) records_.leftovers.clear();  // they expire soon, unlike markers
-  if (records_.lease == 0 && records_.leftovers.empty()) return timer_.arm(0);
-  timer_.arm(kWithdrawMs);
-  if (records_.lease == 0 || options_.linger_s == 0 || records_.wanted.empty())
-    return send_last(last_writes(records_, 0));
-  caller_.call(client::kLeaseGrant, client::grant_request(options_.linger_s),
-               [this](const Status& status, const auto& granted) {
-                 send_last(last_writes(records_, granted.id()), status);
+Withdrawal::Withdrawal(env::Executor& executor, rpc::CallTarget& members, const Records& records,
+                       const Options& options, UniqueFunction<void(const Status&)> done)
+    : executor_(executor),
+      lease_(records.lease),
+      options_(options),
+      done_(std::move(done)),
+      caller_(executor, members, 2 * kCallTimeoutMs),  // the timer comes first
+      timer_(executor, [this] {
+        finish(caller_.busy() ? unavailable("no answer in time") : error_);
+      }) {
+  const bool has_work = lease_ != 0 || !records.leftovers.empty();
+  timer_.arm(has_work ? kCallTimeoutMs : 0);
+  if (!has_work) return;
+  if (lease_ == 0 || options.linger_s == 0 || records.wanted.empty()) {
+    writes_ = last_writes(records, /*linger_lease=*/0);
+    send_next();
+    return;
+  }
+  caller_.call(client::kLeaseGrant, client::grant_request(options.linger_s),
+               [this, &records](const Status& status, const auto& granted) {
+                 note(status);
+                 writes_ = last_writes(records, granted.id());
+                 send_next();
                });
 }
 
-void LeasedRecords::send_last(std::vector<etcdserverpb::TxnRequest> writes, const Status& error) {
-  if (error.ok()) timer_.arm(kWithdrawMs);
-  if (writes.empty()) {
-    if (!error.ok() || records_.lease == 0) return finish_withdrawal(error);
-    if (may_have_expired())
-      return finish_withdrawal(unavailable("the lease was not renewed in time"));
-    return caller_.call(client::kLeaseRevoke, client::revoke_request(records_.lease),
-                        [this](const Status& status, const auto&) { finish_withdrawal(status); });
-  }
-  caller_.call(client::kTxn, writes.front(), [=, this](const Status& status, const auto&) {
-    std::vector<etcdserverpb::TxnRequest> rest = writes;
-    if (etcd::errors::kTooManyOps.matches(status) && split_first(rest))
-      return send_last(rest, error);
-    rest.erase(rest.begin());
-    send_last(rest, error.ok() ? status : error);
-  });
+// Only calls that succeed extend the time.
+void Withdrawal::note(const Status& status) {
+  if (error_.ok()) error_ = status;
+  if (error_.ok()) timer_.arm(kCallTimeoutMs);
 }
 
-void LeasedRecords::finish_withdrawal(const Status& status) {
+void Withdrawal::send_next() {
+  if (!writes_.empty()) {
+    return caller_.call(client::kTxn, writes_.front(), [this](const Status& status, const auto&) {
+      const bool split = etcd::errors::kTooManyOps.matches(status) && split_first(writes_);
+      if (!split) writes_.erase(writes_.begin());
+      note(split ? Status() : status);
+      send_next();
+    });
+  }
+  if (error_.ok() && executor_.now_ms() >= options_.revoke_before_ms) {
+    error_ = unavailable("the lease was not renewed in time");
+  }
+  if (!error_.ok() || lease_ == 0) return timer_.arm(0);
+  caller_.call(client::kLeaseRevoke, client::revoke_request(lease_),
+               [this](const Status& status, const auto&) { finish(status); });
+}
+
+void Withdrawal::finish(const Status& status) {
   timer_.cancel();
   caller_.cancel();
-  const bool logs = records_.lease != 0 && !options_.optional;
-  if (!status.ok() && logs) {
-    LOG_WARN(logger_, "this host's services stay registered until their lease expires",
-             {"ttl-seconds", options_.ttl_s}, {"error", status.message()});
-  } else if (logs) {
-    LOG_INFO(logger_, "deregistered this host's services",
-             {"gone-after-seconds", records_.known.empty() ? 0 : options_.linger_s});
-  }
-  UniqueFunction<void()> done = std::exchange(*withdrawn_, nullptr);
-  if (done) done();
+  done_(status);
 }
 
 }  // namespace gatehouse::agent

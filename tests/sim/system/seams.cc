@@ -172,7 +172,7 @@ Status env::notify_supervisor(std::string_view) { return Status(); }
 
 void upgrade::Upgrader::open() {}
 
-void agent::Store::open(DeclaredFiles::OnChange on_change) {
+void agent::Store::open(DeclaredFiles::OnChange on_change, std::function<void(ServiceChange)>) {
   on_change_ = on_change;
   system_sim::ProxyHost::follow_declarations(executor_, std::move(on_change));
 }
