@@ -21,7 +21,7 @@ gatehouse_library(ctl
           commands/diagnostics.cc commands/usage.cc doctor/certificates.cc doctor/consistency.cc doctor/diagnosis.cc
           commands/autopilot.cc doctor/doctor.cc doctor/metrics_page.cc doctor/sides.cc doctor/survey.cc doctor/exposure.cc
           cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc commands/service_cluster.cc
-          commands/service_guard.cc commands/service_support.cc offline/own_log.cc doctor/services.cc doctor/trust.cc
+          commands/service_guard.cc commands/service_remote.cc commands/service_support.cc offline/own_log.cc doctor/services.cc doctor/trust.cc
           commands/single_members.cc
   CATCHING_SOURCES offline/migrate_directory.cc
   DEPS common_base common_tls etcd_client etcd_usage_report proto_etcd

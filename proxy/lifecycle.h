@@ -24,8 +24,8 @@
 
 #include "common/env/watchdog.h"
 #include "common/loop/loop_threads.h"
-#include "proxy/host/agent.h"
 #include "proxy/entrances.h"
+#include "proxy/host/agent.h"
 #include "proxy/upgrade/upgrader.h"
 
 namespace gatehouse::proxy {

@@ -114,7 +114,7 @@ Status Node::load() {
       .with({kVersion})
       .set(1);
   process_.declarations.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
-                           logger_);
+                                logger_);
   process_.browsers = options_.browsers;
   for (const Options::Route& route : options_.routes) {
     std::ranges::copy(route.hosts, std::back_inserter(process_.browsers.own_hosts));
@@ -153,9 +153,9 @@ void Node::create_agent() {
   options.failing_files = &process_.failing_files;
   options.member_tls = routes_.back()->member_tls.get();
   host_cluster_.emplace(routers_->first().members(routes_.size() - 1));
-  agent_ = std::make_unique<agent::Agent>(first, *host_cluster_, std::move(options),
-                                          process_.registry, *process_.declarations,
-                                          routes_.back()->registered);
+  agent_ =
+      std::make_unique<agent::Agent>(first, *host_cluster_, std::move(options), process_.registry,
+                                     *process_.declarations, routes_.back()->registered);
   process_.agent = agent_.get();
   const auto add_page = [&](std::string_view name, auto describe) {
     agent_pages_.push_back(

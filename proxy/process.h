@@ -15,9 +15,9 @@
 #include "common/web/browsers.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/usage/audit_log.h"
+#include "proxy/debug_pages.h"
 #include "proxy/host/declarations/store.h"
 #include "proxy/host/templates/failing_files.h"
-#include "proxy/debug_pages.h"
 #include "proxy/limits/client_limits.h"
 
 namespace gatehouse::agent {

@@ -122,7 +122,7 @@ mirror::MirrorsOptions mirrors_options(const Destination& destination) {
 // DNS has its own mirror even within a wider one, which other keys can push over the limit.
 void add_dns_mirror(const Options& options, mirror::MirrorsOptions& mirrors) {
   mirrors.internal_prefix = dns_zones(options).prefix + '/';
-  mirrors.internal_is_public = options.dns.is_public;
+  mirrors.internal_is_public = options.dns_public;
   if (std::ranges::count(mirrors.prefixes, mirrors.internal_prefix) == 0) {
     mirrors.prefixes.push_back(mirrors.internal_prefix);
   }

@@ -47,7 +47,7 @@ Result<TemplateList> select_templates(const TemplateList& declared, const std::s
 }
 
 Result<templates::Snapshots> read_template_inputs(Options options, const TemplateList& selected,
-                                               const templates::Sightings& saved = {}) {
+                                                  const templates::Sightings& saved = {}) {
   if (options.nowhere()) return invalid_argument("templates need --endpoints");
   options.routes.clear();
   options.mirror_dir.clear();
@@ -117,8 +117,8 @@ Result<templates::Rendering> render_with_warnings(const templates::TemplateDecla
   return rendering;
 }
 
-Status print_template(const templates::TemplateDeclaration& declared, const templates::Snapshot& snapshot,
-                      bool with_heading) {
+Status print_template(const templates::TemplateDeclaration& declared,
+                      const templates::Snapshot& snapshot, bool with_heading) {
   Result<templates::Rendering> rendering = render_with_warnings(declared, snapshot);
   if (!rendering.ok()) return rendering.status();
   if (!rendering->shortages.empty()) return rendering->shortages.begin()->second;

@@ -84,6 +84,9 @@ Exit run_service_pass(Invocation& in);
 Exit run_service_remove(Invocation& in);
 Exit run_service_resume(Invocation& in);
 
+// service_remote.cc
+Exit set_remote_drain(Invocation& in, bool drained);
+
 // service_cluster.cc
 Exit run_service_forget(Invocation& in);
 Exit run_service_hosts(Invocation& in);

@@ -171,7 +171,12 @@ struct Outstanding {
   void add_unregistered(const JsonValue& service, bool must_pass) {
     const auto text = [&](const char* name) { return service[name].text(); };
     const std::string name = service_id(service);
-    if (service["drained"].is_true()) {
+    if (!text("drained_as").empty()) {
+      error =
+          "this host was drained from another machine; run: gatehousectl service resume "
+          "--remote " +
+          escape_cell(text("drained_as"));
+    } else if (service["drained"].is_true()) {
       warnings.push_back(name + " was drained separately, and stays drained");
     } else if (text("state") == "healthy") {
       error = name + " is no longer drained, but is not registered; the proxy keeps trying: " +
@@ -265,9 +270,7 @@ void wait_for_caches(const std::vector<JsonValue>& instances) {
   for (const JsonValue& each : instances) {
     longest_s = std::max(longest_s, each["ttl"].is_null() ? kDefaultTtlS : each["ttl"].integer());
   }
-  const Waiting waiting("waiting for DNS caches to expire");
-  // One more second is for the deletion to reach the other hosts.
-  if (longest_s > 0) std::this_thread::sleep_for(std::chrono::seconds(longest_s + 1));
+  wait_for_dns_caches(longest_s);
 }
 
 Exit send_drain(Invocation& in, LocalProxy& proxy, uint64_t min_healthy, JsonValue& changed) {
@@ -347,6 +350,8 @@ Exit resume(Invocation& in) {
 }
 
 Exit set_drained(Invocation& in, bool drained) {
+  if (in.flags.given("remote")) return set_remote_drain(in, drained);
+  if (in.flags.given("dns-prefix")) return bad_arguments("--dns-prefix requires --remote");
   const bool whole_host = in.flags.boolean("host");
   if (in.words.size() != (whole_host ? 0U : 1U) || (whole_host && in.flags.given("instance"))) {
     return {kExitError, "name one service, or pass only --host for all services of this host",

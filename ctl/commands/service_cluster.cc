@@ -2,26 +2,15 @@
 
 #include <set>
 
-#include "common/base/ascii.h"
 #include "ctl/client/rpc.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/service_support.h"
 #include "etcd/client/requests.h"
-#include "etcd/errors.h"
 #include "etcd/services/listing.h"
 #include "etcd/services/lost_record.h"
 
 namespace gatehouse::ctl {
 namespace {
-
-bool uses_endpoints(const Invocation& in) {
-  return !in.flags.given("proxy") &&
-         (in.flags.given("endpoints") || in.flags.given("discovery-srv"));
-}
-
-std::string dns_prefix_of(const Invocation& in) {
-  return in.flags.given("dns-prefix") ? in.flags.text("dns-prefix") : "/skydns";
-}
 
 Exit service_filter_of(const Invocation& in, std::initializer_list<const char*> flags,
                        etcd::ServiceFilter& filter) {
@@ -97,10 +86,7 @@ Exit forget_host(Client& client, const etcd::ServiceKeys& keys, const etcd::Serv
     const std::string id = etcd::host_id_of(stored.key());
     if (stored.key().starts_with(keys.alive())) alive.insert(id);  // these keys sort first
     std::optional<etcd::HostRecord> host = etcd::parse_host_record(stored.key(), stored.value());
-    if (!host || name.empty() ||
-        (ascii::lower(host->host_name) != ascii::lower(name) && host->address != name)) {
-      continue;
-    }
+    if (!host || !is_named(*host, name)) continue;
     if (alive.contains(id)) {
       why_none = "the host is not lost; drain or remove its services there";
       continue;
@@ -132,14 +118,7 @@ Exit forget_hosts(Invocation& in, Client& client) {
     return bad_arguments("--service is empty");
   const etcd::ServiceKeys keys(dns_prefix_of(in));
   etcdserverpb::RangeResponse hosts;
-  const Status read =
-      client.call(rpc::kRange, rpc::prefix_request(keys.hosts()), &hosts, Wait::kUntilSilent);
-  if (etcd::errors::kUserEmpty.matches(read)) {
-    return {kExitError, read.message() +
-                            "; run this as an administrator of the cluster, as in: cluster/ctl "
-                            "service forget HOST"};
-  }
-  CTL_RETURN_IF_ERROR(read.with_context("cannot read " + keys.hosts()));
+  CTL_RETURN_IF_FAILED(read_hosts(client, keys, "forget HOST", hosts));
   std::string report;
   size_t total = 0;
   Exit failure;
@@ -224,15 +203,7 @@ Exit run_service_hosts(Invocation& in) {
 
 Exit run_service_forget(Invocation& in) {
   if (in.words.empty()) return {kExitError, "name at least one host", true};
-  if (uses_endpoints(in)) {
-    CTL_RETURN_IF_FAILED(in.connect());
-    return forget_hosts(in, in.client());
-  }
-  LocalProxy proxy;
-  CTL_RETURN_IF_FAILED(proxy.connect(in));
-  const Result<std::unique_ptr<Client>> client = Client::connect(proxy.options());
-  if (!client.ok()) return failed(client.status(), kExitBadConnection);
-  return forget_hosts(in, **client);
+  return with_cluster(in, forget_hosts);
 }
 
 }  // namespace gatehouse::ctl

@@ -5,8 +5,10 @@
 #include <chrono>
 #include <thread>
 
+#include "common/base/ascii.h"
 #include "common/codec/base64.h"
 #include "common/codec/percent.h"
+#include "ctl/cli/progress.h"
 #include "ctl/client/rpc.h"
 #include "etcd/errors.h"
 
@@ -102,6 +104,52 @@ Exit LocalProxy::ask(const httpio::OneRequest::Content& request, JsonValue& answ
     message += "; pass --user or, with the packaged proxy, run this as root";
   }
   return {kExitError, message};
+}
+
+bool uses_endpoints(const Invocation& in) {
+  return !in.flags.given("proxy") &&
+         (in.flags.given("endpoints") || in.flags.given("discovery-srv"));
+}
+
+Exit with_cluster(Invocation& in, const std::function<Exit(Invocation&, Client&)>& command) {
+  if (uses_endpoints(in)) {
+    CTL_RETURN_IF_FAILED(in.connect());
+    return command(in, in.client());
+  }
+  LocalProxy proxy;
+  CTL_RETURN_IF_FAILED(proxy.connect(in));
+  const Result<std::unique_ptr<Client>> client = Client::connect(proxy.options());
+  if (!client.ok()) return failed(client.status(), kExitBadConnection);
+  return command(in, **client);
+}
+
+std::string dns_prefix_of(const Invocation& in) {
+  return in.flags.given("dns-prefix") ? in.flags.text("dns-prefix") : "/skydns";
+}
+
+Exit read_hosts(Client& client, const etcd::ServiceKeys& keys, const std::string& command,
+                etcdserverpb::RangeResponse& hosts) {
+  const Status read =
+      client.call(rpc::kRange, rpc::prefix_request(keys.hosts()), &hosts, Wait::kUntilSilent);
+  if (etcd::errors::kUserEmpty.matches(read)) {
+    return {kExitError,
+            read.message() +
+                "; run this as an administrator of the cluster, as in: cluster/ctl service " +
+                command};
+  }
+  CTL_RETURN_IF_ERROR(read.with_context("cannot read " + keys.hosts()));
+  return {};
+}
+
+bool is_named(const etcd::HostRecord& host, const std::string& name) {
+  return !name.empty() &&
+         (ascii::lower(host.host_name) == ascii::lower(name) || host.address == name);
+}
+
+void wait_for_dns_caches(int64_t ttl_s) {
+  const Waiting waiting("waiting for DNS caches to expire");
+  // One more second is for the deletion to reach the other hosts.
+  if (ttl_s > 0) std::this_thread::sleep_for(std::chrono::seconds(ttl_s + 1));
 }
 
 Status read_listing(Client& client, etcd::ServiceListing& listing) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,20 @@ class LocalProxy {
   ClientOptions options_;
   bool warned_of_age_ = false;
 };
+
+// Whether the command line names members rather than a proxy.
+bool uses_endpoints(const Invocation& in);
+// Runs `command` with a client for those members, or else for the proxy.
+Exit with_cluster(Invocation& in, const std::function<Exit(Invocation&, Client&)>& command);
+std::string dns_prefix_of(const Invocation& in);
+
+// Reads all keys below ServiceKeys::hosts(). `command` is for the advice in an error.
+Exit read_hosts(Client& client, const etcd::ServiceKeys& keys, const std::string& command,
+                etcdserverpb::RangeResponse& hosts);
+// By its name or by its address.
+bool is_named(const etcd::HostRecord& host, const std::string& name);
+// After a drain of instances whose longest DNS TTL is this.
+void wait_for_dns_caches(int64_t ttl_s);
 
 // Makes the listing's reads by the KV API, so the endpoints may be any etcd.
 Status read_listing(Client& client, etcd::ServiceListing& listing);

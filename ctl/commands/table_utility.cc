@@ -55,6 +55,11 @@ Command service_commands() {
   const Flag instance{"instance", kString, "",
                       "instance name (default: derived from the host name)"};
   const Flag host{"host", kBool, "", "all services of this host, including those added later"};
+  const Flag remote{"remote", kString, "",
+                    "all services of another host, given by name or address, through --proxy or "
+                    "--endpoints"};
+  const Flag remote_prefix{"dns-prefix", kString, "",
+                           "with --remote, the proxies' --dns-prefix (default /skydns)"};
   const Flag reason{"reason", kString, "", "explanation shown by service list --cluster"};
   return {
       .name = "service",
@@ -99,11 +104,13 @@ Command service_commands() {
            .run = run_service_add,
            .word_count = 1},
           {.name = "drain",
-           .arguments = "<name> | --host",
+           .arguments = "<name> | --host | --remote <host>",
            .summary = "Deregisters a service, or the whole host, until it is resumed",
            .flags = {instance,
                      reason,
                      host,
+                     remote,
+                     remote_prefix,
                      {"min-healthy", FlagKind::kUint, "0",
                       "refuse to drain a registered instance unless this many others stay healthy"},
                      {"wait", kBool, "", "also wait until DNS caches have forgotten the instance"},
@@ -155,10 +162,12 @@ Command service_commands() {
            .run = run_service_remove,
            .word_count = 1},
           {.name = "resume",
-           .arguments = "<name> | --host",
+           .arguments = "<name> | --host | --remote <host>",
            .summary = "Registers a drained service or host again",
            .flags = {instance,
                      host,
+                     remote,
+                     remote_prefix,
                      {"wait", FlagKind::kBool, "",
                       "fail unless the checks pass within two minutes, or --command-timeout if it "
                       "is set"}},

@@ -112,6 +112,8 @@ void ServiceListing::add(std::string_view key, std::string_view value) {
       if (!reads_hosts()) status->checks.clear();  // those of healthy instances would be missing
       published_.try_emplace(InstanceId::of_path(key), *std::move(status));
     }
+  } else if (key.starts_with(keys_.drains())) {
+    drains_.emplace(key, value);
   } else if (strip(keys_.alive())) {
     alive_.emplace(key);
   } else if (strip(keys_.groups())) {
@@ -214,7 +216,11 @@ void ServiceListing::merge(const HostRecord& host, bool alive, Instances& all) c
     if (!missing && (!alive || instance.address != declared.address)) continue;
     instance.host_name = host.host_name;
     if (instance.checks.empty()) instance.checks = declared.checks;
-    if (missing && alive) {
+    const auto drain = drains_.find(keys_.drain_key(host));
+    if (missing && alive && drain != drains_.end()) {
+      instance.state = "drained";  // its proxy is yet to notice
+      instance.reason = drain->second;
+    } else if (missing && alive) {
       instance.state = "unregistered";
       instance.reason = "its proxy has not published it; run gatehousectl service list on the host";
     } else if (missing) {
@@ -280,7 +286,9 @@ std::vector<ListedHost> ServiceListing::hosts() const {
     if (record.empty()) continue;
     ListedHost& host = all.emplace_back(ListedHost{record, "lost"});
     std::set<std::string> states;
+    const bool drained = drains_.contains(keys_.drain_key(record));
     for (auto& [path, instance] : host.record.instances) {
+      if (drained) instance.state = "drained";
       instance.state = alive_.contains(id) ? state_of(path, instance) : "lost";
       states.insert(instance.state);
     }

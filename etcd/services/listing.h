@@ -88,6 +88,7 @@ class ServiceListing {
   std::map<std::string, std::string> group_services_;  // " web api ", by group
   std::set<std::string> marked_;                       // keys of live records that have a marker
   std::set<std::string> served_;                       // services that have a live record
+  std::map<std::string, std::string> drains_;          // reasons, by key
   std::set<std::string> unlisted_;
   Status incomplete_;
 };

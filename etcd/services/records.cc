@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/trim.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/rfc3339.h"
@@ -97,6 +98,11 @@ std::string ServiceKeys::status_of(std::string_view record_key) const {
   return statuses().append(record_key.substr(prefix_.size() + 1));
 }
 
+std::string ServiceKeys::drain_key(const HostRecord& host) const {
+  const std::string group = host.group.empty() ? "" : host.group + ':';
+  return drains() + group + ascii::lower(host.host_name) + '/' + host.address;
+}
+
 std::string ServiceKeys::marker_key(std::string_view record_key) const {
   return status_of(record_key).append(kMarkerSuffix);
 }
@@ -155,7 +161,8 @@ std::optional<HostRecord> parse_host_record(std::string_view key, std::string_vi
                   .release = object["release"].text(),
                   .metrics_url = object["metrics_url"].text(),
                   .certificate_expiry_s = object["certificate_expiry"].integer(),
-                  .drained = object["drained"].is_true()};
+                  .drained = object["drained"].is_true(),
+                  .obeys_remote_drain = object["remote_drain"].is_true()};
   if (host.retention_s <= 0 || host.retention_s > INT32_MAX) return std::nullopt;
   object["instances"].visit_members([&](std::string_view path, const JsonValue& instance) {
     host.instances[std::string(path)] = read_instance(instance);
@@ -183,6 +190,7 @@ std::string host_record_value(const HostRecord& host) {
   write_if_set(json, "metrics_url", host.metrics_url);
   if (host.certificate_expiry_s != 0) json.field("certificate_expiry", host.certificate_expiry_s);
   if (host.drained) json.field("drained", true);
+  if (host.obeys_remote_drain) json.field("remote_drain", true);
   json.key("instances").begin_object();
   for (const auto& [path, instance] : host.instances) {
     write_collections(json.key(path).begin_object().field("address", instance.address), instance);

@@ -8,6 +8,8 @@
 //   /skydns-hosts/alive/ID              a checksum of the next, on the host's lease
 //   /skydns-hosts/known/ID              {"host_name":…,"instances":{PATH:{…}}}, without a lease
 //   /skydns-hosts/lost/ID               the same with "lost_at", on a lease for the retention
+//   /skydns-hosts/drained/NAME/ADDRESS  why an operator has drained the host from another machine.
+//                                       NAME is lowercase, and begins with the group as ID does
 //
 // A host is lost if it has no "alive" key. The first proxy that notices moves its record from
 // "known" to "lost". ID is the host's name, "@" and a suffix that is unique to one proxy. On a host
@@ -70,6 +72,7 @@ struct HostRecord {
   std::string metrics_url;
   int64_t certificate_expiry_s = 0;  // Unix time, of the files for TLS to the members; 0: none
   bool drained = false;              // the whole host
+  bool obeys_remote_drain = false;   // its proxy writes no records while it has a drain_key()
 
   // Removes the drained and refused instances, which nobody misses when the host is switched off.
   void drop_drained();
@@ -96,12 +99,15 @@ class ServiceKeys {
   std::string known() const { return hosts() + "known/"; }
   std::string lost() const { return hosts() + "lost/"; }
   std::string groups() const { return hosts() + "groups/"; }
+  std::string drains() const { return hosts() + "drained/"; }
 
   // `record_key` is the key that the instance has while it is healthy.
   std::string path(const std::string& record_key, const std::string& owner) const;
   std::string record_key(const std::string& path) const;
   // The key below statuses() that corresponds to one below records().
   std::string status_of(std::string_view record_key) const;
+  // Of the host's group, name and address. Without an address, it is the directory of the name.
+  std::string drain_key(const HostRecord& host) const;
   std::string marker_key(std::string_view record_key) const;
   // Empty if `key` is not a marker's.
   std::string record_of_marker(std::string_view key) const;

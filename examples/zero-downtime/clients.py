@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import threading
 import time
+from collections.abc import Callable
 from typing import Self
 
 
@@ -27,15 +28,25 @@ class Client(threading.Thread):
         self.request = lambda: get(address, port)
         self._recent: collections.deque[str] = collections.deque(maxlen=12)
         self._over = threading.Event()
+        self._sending = threading.Lock()
 
     def run(self) -> None:
         while not self._over.wait(0.05):
-            answer = self.request()
+            with self._sending:
+                answer = self.request()
             self.sent += 1
             self._recent.append(answer)
             if not answer:
                 self.failed += 1
                 print(f"  a request through {self.name} failed at {time.strftime('%X')}", flush=True)
+
+    def paused(self, restart: Callable[[], None]) -> None:
+        """Sends nothing until the load balancer has restarted, and has a server again."""
+        with self._sending:
+            restart()
+            deadline = time.monotonic() + 30
+            while not self.request() and time.monotonic() < deadline:
+                time.sleep(0.1)
 
     def recent_answers(self) -> set[str]:
         return set(self._recent.copy())

@@ -190,8 +190,17 @@ class Site:
     def resolved(self) -> set[str]:
         return set(self.edge.run("busybox nslookup -type=a web.cluster.local 127.0.0.1:1053 | sed -n 's/^Address: //p'").split())
 
+    def allow_retries(self) -> None:
+        """Let the load balancers try another host, because a host that fails cannot drain first"""
+        run(self.edge, """echo 'proxy_read_timeout 2s;' > /etc/nginx/conf.d/no-retries.conf
+sed -i -e 's/timeout connect .*/timeout connect 500ms/' -e 's/timeout server .*/timeout server 2s/' \\
+  -e 's/retries 0.*/retries 2\\n  option redispatch 1\\n  retry-on all-retryable-errors/' /etc/haproxy/haproxy.cfg
+systemctl reload nginx""")
+        self.clients[1].paused(lambda: run(self.edge, "systemctl restart haproxy"))
+        self.settle(self.clones, 2)
+
     def hang(self) -> None:
-        """Let a host hang, after the last request"""
+        """Let a host hang"""
         host = self.clones[0]
         assert host.address in self.resolved()
         with host.hanging():
@@ -204,6 +213,7 @@ class Site:
         assert host.address in self.resolved()
         host.cut_power()
         wait_for(lambda: host.address not in self.resolved(), "the dead host to leave DNS", DEAD_HOST_S)
+        self.settle(self.clones[:-1], 2)
 
     def scale_in(self) -> None:
         """Switch off a host for good"""
@@ -236,12 +246,9 @@ runuser -u gatehouse -- gatehousectl backup restore $ETCD_BACKUP_TO --data-dir d
     def play(self) -> None:
         with self.load:
             for step in (self.set_up, self.balance, self.join, self.deploy, self.deploy_broken, self.reboot, self.upgrade, self.outage,
-                         self.cut_off, self.scale_in, self.check_alerts, self.restore):
+                         self.cut_off, self.scale_in, self.check_alerts, self.restore, self.allow_retries, self.hang, self.power_cut):
                 print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
                 step()
-        for step in (self.hang, self.power_cut):
-            print(f"{time.strftime('%X')} {step.__doc__}", flush=True)
-            step()
         print(f"\n{'':10}{'requests':>10}{'failed':>8}")
         for client in self.clients:
             print(f"{client.name:10}{client.sent:10}{client.failed:8}")

@@ -38,13 +38,11 @@ void check_listening(const char* option, const std::vector<Url>& urls, config::M
 
 Status check_advertised(const std::vector<Url>& urls, const std::string& option,
                         const std::string& form) {
-  for (const Url& url : urls) {
-    if (url.is_unix() || !url.host.empty()) continue;
-    return invalid_argument("--" + option + " \"" + join_with(url_texts(urls), ",") +
-                            "\" must be " + form + " (unexpected empty host (" + url.to_string() +
-                            "))");
-  }
-  return Status();
+  const auto bad =
+      std::ranges::find_if(urls, [](const Url& url) { return !url.is_unix() && url.host.empty(); });
+  if (bad == urls.end()) return Status();
+  return invalid_argument("--" + option + " \"" + join_with(url_texts(urls), ",") + "\" must be " +
+                          form + " (unexpected empty host (" + bad->to_string() + "))");
 }
 
 // "a=http://…,b=http://…": a name may come again with another URL.

@@ -103,7 +103,7 @@ update_group() {
   find_former_users "$group"
   for user in $users; do copy_roles "$user" "$(group_user "$dir/pki" "$group")"; done
   for prefix in /skydns/ /skydns-status/ /skydns-hosts/; do grant read "$prefix"; done
-  for kind in alive known lost; do grant readwrite "/skydns-hosts/$kind/$group:"; done
+  for kind in alive known lost drained; do grant readwrite "/skydns-hosts/$kind/$group:"; done
   for service in $wanted; do
     for prefix in /skydns /skydns-status; do grant readwrite "$prefix/$domain/$service/"; done
   done
@@ -133,7 +133,7 @@ remove_group() {
   for user in $users; do admin user delete "$user"; done
   for service in $before; do withdraw "$service"; done
   admin role delete "group-$group"
-  for kind in known lost alive; do admin del --prefix "/skydns-hosts/$kind/$group:"; done
+  for kind in known lost alive drained; do admin del --prefix "/skydns-hosts/$kind/$group:"; done
   admin del "/skydns-hosts/groups/$group"
   rm -f "$dir/group-$group.tar" "$marker"
   next="removed the group $group. Install the members' bundles to apply the revocation of its certificate"

@@ -37,7 +37,8 @@ Agent::Agent(loop::EventLoop& loop, catalog::Cluster& cluster, AgentOptions opti
 Result<net::Address> Agent::listen_for_dns(const net::Address& address, dns::Zones zones,
                                            catalog::RecordSource& records,
                                            loop::ListeningSockets* sockets) {
-  dns_ = std::make_unique<dns::Server>(loop_, std::move(zones), records, cluster_, kept_, registry_);
+  dns_ =
+      std::make_unique<dns::Server>(loop_, std::move(zones), records, cluster_, kept_, registry_);
   return dns_->listen(address, sockets);
 }
 

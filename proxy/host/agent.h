@@ -38,7 +38,7 @@ struct AgentOptions {
   LocalServices::Options services;
   std::string host_address;  // "": the one from which the members are reached
   std::string key_namespace;
-  size_t max_input_bytes = SIZE_MAX;  // of all templates together
+  size_t max_input_bytes = SIZE_MAX;                            // of all templates together
   std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
   const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
   templates::FailingFiles* failing_files = nullptr;             // likewise; required
@@ -99,7 +99,8 @@ class Agent {
   loop::ChildProcesses commands_{loop_};
   TlsDialers tls_dialers_;
   catalog::MemoryLimit input_limit_{options_.max_input_bytes};
-  catalog::KeptContext kept_{loop_, cluster_, dialer_, options_.services.prefix, registry_, logger_};
+  catalog::KeptContext kept_{loop_,     cluster_, dialer_, options_.services.prefix,
+                             registry_, logger_};
   std::unique_ptr<dns::Server> dns_;
   std::unique_ptr<LocalServices> services_;          // from begin() on
   std::unique_ptr<templates::Templates> templates_;  // from the first template on

@@ -246,8 +246,7 @@ class ApiRequest final : public http::StreamHandler {
   }
 
   void on_end(const http::Headers&) override {
-    const Result<Change> change =
-        change_of(stream().request(), body_, context_.store.host_name());
+    const Result<Change> change = change_of(stream().request(), body_, context_.store.host_name());
     if (!change.ok()) return refuse(change.status());
     change_ = *change;
     change_.heartbeat = {.passing = change_.action == Change::Action::kPass,

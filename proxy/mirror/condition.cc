@@ -6,8 +6,8 @@
 namespace gatehouse::mirror {
 
 std::string_view state_name(State state) {
-  static constexpr std::array<std::string_view, 6> kNames{
-      "loading", "from disk", "serving", "guarded", "denied", "too large"};
+  static constexpr std::array<std::string_view, 6> kNames{"loading", "from disk", "serving",
+                                                          "guarded", "denied",    "too large"};
   return kNames[static_cast<size_t>(state)];
 }
 

@@ -36,14 +36,7 @@ enum class Supply : uint8_t {
 };
 
 // The summary that /debug/mirrors shows.
-enum class State : uint8_t {
-  kLoading,
-  kFromDisk,
-  kServing,
-  kGuarded,
-  kDenied,
-  kTooLarge
-};
+enum class State : uint8_t { kLoading, kFromDisk, kServing, kGuarded, kDenied, kTooLarge };
 std::string_view state_name(State state);
 
 struct alignas(4) Condition {

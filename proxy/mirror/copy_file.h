@@ -24,7 +24,7 @@ struct Copy {
   int64_t revision = 0;
   int64_t time_ms = 0;  // since 1970: nothing had been committed after `revision` by then
   uint64_t history_id = 0;  // 0: unknown
-  bool internal_only = false;    // the cluster has authentication
+  bool internal_only = false;  // the cluster has authentication
 };
 
 std::string copy_path(std::string_view directory, std::string_view prefix);

@@ -133,6 +133,7 @@ struct Options : Destination {
   // -- names, in the keys of the requests that no route takes
   std::optional<net::Address> dns_address;  // TCP's kind; nothing: DNS is not answered
   dns::Zones dns;                           // its prefix as clients see the keys
+  bool dns_public = false;                  // DNS also answers if the cluster has authentication
 
   // -- the services of this host (local_services/declaration.h), which config_file may have, too
   std::string dry_run_template;                   // a path or "all"; "": serve

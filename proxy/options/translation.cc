@@ -182,7 +182,7 @@ void Translator::registration() {
 }
 
 void Translator::names() {
-  options_.dns.is_public = settings_.boolean("dns-public");
+  options_.dns_public = settings_.boolean("dns-public");
   options_.dns.prefix = settings_.string("dns-prefix");
   refuse_pattern("dns-prefix", options_.dns.prefix);
   if (options_.dns.prefix.ends_with('/')) options_.dns.prefix.pop_back();

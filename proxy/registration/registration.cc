@@ -8,7 +8,8 @@
 
 namespace gatehouse::registration {
 
-Registration::Registration(env::Executor& executor, rpc::CallTarget& members, Options options, log::Logger logger)
+Registration::Registration(env::Executor& executor, rpc::CallTarget& members, Options options,
+                           log::Logger logger)
     : executor_(executor),
       options_(std::move(options)),
       logger_(std::move(logger)),

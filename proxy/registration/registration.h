@@ -29,7 +29,8 @@ class Registration {
   };
 
   // `members` may send a call twice: a surplus lease expires. The references outlive it.
-  Registration(env::Executor& executor, rpc::CallTarget& members, Options options, log::Logger logger);
+  Registration(env::Executor& executor, rpc::CallTarget& members, Options options,
+               log::Logger logger);
 
   // Once; `done` from a later turn, when the record is gone or kWithdrawMs have passed.
   void withdraw(UniqueFunction<void()> done);

@@ -30,7 +30,7 @@ NOT_OURS = {
 NOT_COUNTED = {
     "process_network_.*": "of the whole machine",
     "etcd_server_health_failures": "how often it is asked before it serves is a matter of time",
-    "etcd_server_slow_read_indexes_total": "the workload causes none; a busy machine can delay either server",
+    "etcd_server_slow_(apply|read_indexes)_total": "the workload causes none; a busy machine can delay either server",
 }
 
 

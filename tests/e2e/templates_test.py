@@ -45,6 +45,30 @@ class Templates(AgentCase):
         self.assertIn("the service wbe has no records", err)
 
     @as_root
+    def test_templates_share_their_keys_and_one_that_does_not_fit_fails_alone(self):
+        def fill(prefix, count):
+            for n in range(count):
+                support.put(self.member_port, f"{prefix}{n}", "v" * 100_000)
+
+        files = self.scratch()
+        (files / "in").write_text("{{key.name}}")
+        prefixes = {"other": ["/other/"], **{f"shared{n}": ["/shared/", f"/own/{n}/"] for n in range(50)}}
+        fill("/shared/", 10)
+        for prefix in ("/shared/", "/other/"):
+            support.put(self.member_port, f"{prefix}name", "first")
+        templates = [{"source": str(files / "in"), "destination": str(files / name), "keys": keys} for name, keys in prefixes.items()]
+        proxy = self.proxy([self.member], self.config(templates=templates), "--mirror-max-bytes=12000000")
+        wait_for(lambda: all((files / name).exists() for name in prefixes), "the files")
+        fill("/other/", 40)
+        self.assert_logs(proxy, "the keys below /other/ do not fit")
+        for prefix in ("/other/", "/shared/"):
+            support.put(self.member_port, f"{prefix}name", "second")
+        wait_for(lambda: (files / "shared49").read_text() == "second", "the other files to go on")
+        self.assertEqual((files / "other").read_text(), "first")
+        self.admin("del /other/0 /other/a")
+        wait_for(lambda: (files / "other").read_text() == "second", "the file to recover", 20)
+
+    @as_root
     def test_rendering_once(self):
         def once(config, endpoint=self.member):
             code, _, err = cluster.command(support.PROXY, f"--endpoints={endpoint}", "--render-template=all", config)

@@ -15,7 +15,7 @@ REST = "conformance/rest-1 conformance/member-rest-* e2e/rest_* e2e/watch_get e2
 STORE = "conformance/member-grpc-* conformance/member-random-* conformance/odd-values sim/seeds"
 FILES = "crash/files crash/kill-short cluster/released cluster/salvage conformance/old-data sim/raft-seeds"
 CLUSTER = "sim/*seeds sim/*replay cluster/failover cluster/mixed cluster/snapshot crash/cluster-five"
-SERVICES = "e2e/local_services e2e/lost_services e2e/service_checks e2e/service_names e2e/fleet e2e/host_trouble e2e/host_address"
+SERVICES = "e2e/local_services e2e/lost_services e2e/service_checks e2e/service_names e2e/remote_drain e2e/fleet e2e/host_trouble e2e/host_address"
 TOOL = "ctl/differential-member e2e/arguments e2e/mistakes e2e/tutorial"
 BUILD = f"{SMOKE} hardening version readme runner/tools"
 

@@ -40,7 +40,7 @@ etcdserverpb::TxnRequest all_exist(const etcdserverpb::TxnRequest& reads) {
 }  // namespace
 
 KeptContext::KeptContext(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
-           std::string prefix, metrics::Registry& registry, log::Logger logger)
+                         std::string prefix, metrics::Registry& registry, log::Logger logger)
     : executor_(executor),
       members_(members),
       keys_(std::move(prefix)),

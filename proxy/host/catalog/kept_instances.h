@@ -43,8 +43,8 @@ class KeptInstances;
 class KeptContext {
  public:
   // `members` takes the proxy's own calls. `prefix` is that of the DNS records.
-  KeptContext(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer, std::string prefix,
-       metrics::Registry& registry, log::Logger logger);
+  KeptContext(env::Executor& executor, rpc::CallTarget& members, net::Dialer& dialer,
+              std::string prefix, metrics::Registry& registry, log::Logger logger);
 
   // An item for each kept instance.
   void describe(debug::Part& part) const;

@@ -118,8 +118,7 @@ void PrefixSet::continue_listing() {
 void PrefixSet::read_page(const std::shared_ptr<Listing>& listing) {
   const auto done = [this, listing](Status status, std::string_view response) {
     auto& [prefix, copy] = *listing->entry;
-    if (status.code() == StatusCode::kPermissionDenied ||
-        etcd::is_token_error(status.message())) {
+    if (status.code() == StatusCode::kPermissionDenied || etcd::is_token_error(status.message())) {
       if (copy.refusal.code() != status.code()) copy.changed = true;
       excesses_.erase(prefix);
       copy.refusal = status.with_context("the proxy's --user may not read " + prefix);
@@ -363,7 +362,8 @@ bool PrefixSet::add_event(const etcd::EventView& event) {
   if (!watch_ || !pair->key().starts_with(prefix)) return true;
   MemoryLimit::Share& share = shares_.at(prefix);
   overflowed_ = !share.resize(share.bytes() + cost_of(pair));
-  if (!overflowed_) events_.push_back({event.revision, watched_[id], std::move(pair), event.deleted});
+  if (!overflowed_)
+    events_.push_back({event.revision, watched_[id], std::move(pair), event.deleted});
   return !overflowed_;
 }
 

@@ -15,8 +15,7 @@ constexpr char kDefaultInstanceFile[] = "default-instance";
 
 }  // namespace
 
-Store::Store(env::Executor& executor, Sources sources, std::string directory,
-                 log::Logger logger)
+Store::Store(env::Executor& executor, Sources sources, std::string directory, log::Logger logger)
     : executor_(executor),
       sources_(std::move(sources)),
       directory_(std::move(directory)),

@@ -7,7 +7,8 @@
 
 namespace gatehouse::dns {
 
-KeptRecords::KeptRecords(env::Executor& executor, catalog::KeptContext& host, std::function<void()> on_change)
+KeptRecords::KeptRecords(env::Executor& executor, catalog::KeptContext& host,
+                         std::function<void()> on_change)
     : executor_(executor),
       instances_(
           host, [this](const std::string& key) { return live_.find(key) != nullptr; },

@@ -15,8 +15,7 @@ namespace {
 bool is_rejection(const Status& status) {
   return status.code() == StatusCode::kPermissionDenied ||
          status.code() == StatusCode::kResourceExhausted ||
-         (status.code() == StatusCode::kInvalidArgument &&
-          !etcd::is_token_error(status.message()));
+         (status.code() == StatusCode::kInvalidArgument && !etcd::is_token_error(status.message()));
 }
 
 // Whether some records of a denied batch may succeed by themselves.
@@ -66,6 +65,15 @@ void LeasedRecords::erase(const std::string& key, bool even_without_lease) {
 void LeasedRecords::erase_inherited(const std::string& key, std::string value) {
   if (!confirmed(key)) records_.leftovers[key] = std::move(value);
   erase(key);
+  step();
+}
+
+void LeasedRecords::set_fence(const std::string& key) {
+  if (std::exchange(records_.fence, key).empty() || !key.empty()) return;
+  // The fence may have been the only reason for denials.
+  retry_denied();
+  retry_at_ms_ = 0;
+  if (probe_at_ms_) probe_at_ms_ = 0;
   step();
 }
 
@@ -243,6 +251,7 @@ void LeasedRecords::send(Write write) {
 // A role may allow only some of the keys, and those must still be written.
 void LeasedRecords::on_rejected(const Write& write, const Status& why) {
   const bool denied = why.code() == StatusCode::kPermissionDenied;
+  if (denied && !records_.fence.empty()) check_fence();
   if (shrink_batches(records_, write, why)) return step();
   if (should_split(write, why)) {
     for (const auto& [key, value] : write.records) {
@@ -279,19 +288,25 @@ void LeasedRecords::retry_denied() {
 }
 
 void LeasedRecords::on_put(const Write& write, const etcdserverpb::TxnResponse& response) {
-  if (!response.succeeded()) {  // a claim has failed
+  if (!response.succeeded()) {  // because of a claim, or of the fence
     std::vector<mvccpb::KeyValue> holders;
     for (const auto& result : response.responses()) {
       for (const auto& holder : result.response_range().kvs()) holders.push_back(holder);
     }
     count();
-    return on_held(holders);
+    const bool fenced = !records_.fence.empty() && !holders.empty() &&
+                        holders.back().key().starts_with(records_.fence);
+    if (!fenced) return on_held(holders);
+    check_fence();
+    retry_at_ms_ = executor_.now_ms() + kRetryMs;
+    return step();
   }
   for (const auto& [key, value] : write.records) {
     records_.known[key].value = value;
     records_.known[key].overwritten = false;
     if (records_.is_presence(key)) {
       presence_->on_written();
+      if (records_.fence.empty()) check_fence();
       continue;
     }
     if (!std::exchange(refusal_, {}).empty()) retry_denied();
@@ -528,8 +543,7 @@ void LeasedRecords::on_failure(std::string_view what, const Status& why) {
   retry_at_ms_ = executor_.now_ms() + kRetryMs;
   audit_at_ms_ = 0;
   deletes_first_ = !deletes_first_;  // a full cluster refuses writes, but a drain must still work
-  if (why.code() == StatusCode::kPermissionDenied ||
-      etcd::is_token_error(why.message())) {
+  if (why.code() == StatusCode::kPermissionDenied || etcd::is_token_error(why.message())) {
     refusal_ = why.message();
     count();
   }

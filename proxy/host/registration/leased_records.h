@@ -62,6 +62,8 @@ class LeasedRecords {
     // In a turn of its own, after the members have accepted or denied the write of a key.
     std::function<void(const std::string& key, bool accepted)> on_written;
     std::function<std::string(const std::string& key)> companion;  // see Records
+    // The fence exists, or the permission to read it may have changed.
+    std::function<void()> check_fence;
   };
 
   // `members` take calls that may be sent twice. `written` counts the keys there, except the
@@ -75,6 +77,8 @@ class LeasedRecords {
   void erase(const std::string& key, bool even_without_lease = false);
   // Also deletes the key if an earlier process has left it behind with this very value.
   void erase_inherited(const std::string& key, std::string value);
+  // See Records::fence.
+  void set_fence(const std::string& key);
   // Whether the cluster has the key, or may have it, from this process or from an earlier one.
   bool written(const std::string& key) const { return records_.known.contains(key); }
   bool has_inherited() const { return !records_.leftovers.empty(); }
@@ -129,6 +133,9 @@ class LeasedRecords {
   void on_rejected(const Write& write, const Status& why);
   void report_write(const std::string& key, bool accepted);
   void retry_denied();
+  void check_fence() const {
+    if (hooks_.check_fence) hooks_.check_fence();
+  }
   void on_deleted(const Write& write, const Status& status);
   void offer(const std::string& key, const std::string& their_value, bool lingering);
   // `lingering` has the answer for each of the holders' leases that has been looked up.

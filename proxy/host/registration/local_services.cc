@@ -28,12 +28,12 @@ LocalServices::LocalServices(env::Executor& executor, rpc::CallTarget& members, 
               {std::bind_front(&LocalServices::concerns_this_host, this),
                [this](const std::string& key) { return instance_at(key) != nullptr; },
                std::bind_front(&LocalServices::on_surveyed, this)}),
-      records_(executor, members, options_.lease, metrics.registered, logger, &presence_,
-               {std::bind_front(&LocalServices::on_taken, this),
-                std::bind_front(&LocalServices::on_written, this),
-                [this](const std::string& key) {
-                  return has_marker(key) ? keys_.marker_key(key) : "";
-                }}),
+      records_(
+          executor, members, options_.lease, metrics.registered, logger, &presence_,
+          {std::bind_front(&LocalServices::on_taken, this),
+           std::bind_front(&LocalServices::on_written, this),
+           [this](const std::string& key) { return has_marker(key) ? keys_.marker_key(key) : ""; },
+           [this] { check_fence(); }}),
       statuses_(
           executor, members,
           {.ttl_s = options_.lease.ttl_s, .linger_s = options_.lease.linger_s, .optional = true},
@@ -92,7 +92,9 @@ void LocalServices::retire(LocalInstance& instance) {
 }
 
 void LocalServices::set_host_address(const std::string& address) {
-  if (std::exchange(host_address_, address) != address && !retired_) update();
+  if (std::exchange(host_address_, address) == address || retired_) return;
+  remote_drain_.reset();
+  update();
 }
 
 void LocalServices::update() {
@@ -121,7 +123,9 @@ void LocalServices::update(const std::string& plain_key, LocalInstance& instance
     instance.checks = std::make_unique<Instance>(context_, service, host, inherited_,
                                                  [this, own = &instance] { reconcile(*own); });
   }
-  instance.checks->set_drain(drain_of(drained_, service));
+  follow_remote_drain();
+  const std::optional<std::string> drain = drain_of(drained_, service);
+  instance.checks->set_drain(drain ? drain : remote_reason());
   if (!audit_timer_.armed()) audit_timer_.arm(ttl_ms_);
 }
 
@@ -192,7 +196,7 @@ Facts LocalServices::gather(const LocalInstance& instance, Facts facts) {
     if (instance.checks->drained()) facts.state = State::kDrained;
   }
   facts.restarted = executor_.now_ms() < started_ms_ + options_.lease.lifetime_ms();
-  if (drained_.contains(kWholeHost)) {
+  if (host_drained()) {
     facts.drained_domain = service_key(options_.prefix, options_.domain, "");
   }
   facts.claimed = !records_.value(instance.key).empty();
@@ -275,9 +279,11 @@ LeasedRecords& LocalServices::marker_lease(uint32_t keep_s) {
                                        .linger_s = 0,
                                        .optional = true,
                                        .renewals_per_ttl = 10};
-  return markers_
-      .try_emplace(keep_s, executor_, members_, options, metrics::Gauge(), context_.logger)
-      .first->second;
+  const auto [lease, is_new] =
+      markers_.try_emplace(keep_s, executor_, members_, options, metrics::Gauge(), context_.logger,
+                           nullptr, LeasedRecords::Hooks{.check_fence = [this] { check_fence(); }});
+  if (is_new && remote_drain_) lease->second.set_fence(remote_drain_->fence());
+  return lease->second;
 }
 
 bool LocalServices::has_marker(const std::string& key) const {
@@ -386,6 +392,36 @@ bool LocalServices::is_declared(const std::string& key) const {
   return false;
 }
 
+// ---- a drain from another machine
+
+// The tool finds a host by its record. Until the address is known, the drain of any host with this
+// name holds the writes back.
+void LocalServices::follow_remote_drain() {
+  if (remote_drain_ || options_.retention_s == 0) return;
+  const etcd::HostRecord host{
+      .host_name = options_.host_name, .group = options_.group, .address = host_address_};
+  remote_drain_.emplace(executor_, members_, keys_.drain_key(host), ttl_ms_ / 3, [this] {
+    on_remote_drain();
+    if (!retired_) update();
+  });
+  on_remote_drain();
+}
+
+void LocalServices::on_remote_drain() {
+  CHECK(remote_drain_.has_value());
+  records_.set_fence(remote_drain_->fence());
+  for (auto& [keep_s, lease] : markers_) lease.set_fence(remote_drain_->fence());
+  if (const std::optional<std::string> reason = remote_reason()) {
+    LOG_WARN(context_.logger, "this host has been drained from another machine",
+             {"reason", *reason},
+             {"advice", "gatehousectl service resume --remote " + host_address_});
+  }
+}
+
+void LocalServices::check_fence() {
+  if (remote_drain_) remote_drain_->read();
+}
+
 // ---- the host's record
 
 void LocalServices::set_certificate_expiry(int64_t unix_s) {
@@ -410,6 +446,7 @@ void LocalServices::publish_host() {
   if (first && (registers || options_.has_files) && !read_former_host(id)) return;
   const std::string key = registers ? keys_.alive() + id : "";
   if (registers) {
+    follow_remote_drain();
     records_.set(key, presence_.set(host_record()));
     host_due_ms_ = now + presence_.bytes() / kHostBytesPerMs;
     observe_hosts();
@@ -424,7 +461,8 @@ etcd::HostRecord LocalServices::host_record() const {
                         .address = host_address_,
                         .release = std::string(kVersion),
                         .certificate_expiry_s = certificate_expiry_s_,
-                        .drained = drained_.contains(kWholeHost)};
+                        .drained = host_drained(),
+                        .obeys_remote_drain = true};
   if (std::optional<net::Address> metrics = options_.metrics_address) {
     if (metrics->host.empty() || metrics->host == "0.0.0.0" || metrics->host == "::") {
       metrics->host = host_address_;
@@ -538,6 +576,7 @@ void LocalServices::describe(debug::Part& part) const {
       unpublished = markers_.at(instance.service.keep_s).problem(optional_key);
     }
     if (!unpublished.empty()) part.add("status_error", optional_key.append(": ") + unpublished);
+    if (remote_reason()) part.add("drained_as", host_address_);
     if (key != plain_key) part.add("key", key);
     if (drained) part.add("leftovers", instance.awaits_leftover || !instance.surveyed);
   }

@@ -23,6 +23,7 @@
 #include "proxy/host/registration/leased_records.h"
 #include "proxy/host/registration/lost_hosts.h"
 #include "proxy/host/registration/reconcile.h"
+#include "proxy/host/registration/remote_drain.h"
 #include "proxy/host/registration/survey.h"
 
 namespace gatehouse::agent {
@@ -118,6 +119,15 @@ class LocalServices {
   // Whether it is one of the possible_keys() of an instance.
   bool is_declared(const std::string& key) const;
 
+  // Starts to follow the host's remote drain, if it can have one.
+  void follow_remote_drain();
+  void on_remote_drain();
+  void check_fence();
+  std::optional<std::string> remote_reason() const {
+    return remote_drain_ ? remote_drain_->reason() : std::nullopt;
+  }
+  bool host_drained() const { return drained_.contains(kWholeHost) || remote_reason(); }
+
   void publish_host();
   etcd::HostRecord host_record() const;
   void observe_hosts();
@@ -148,6 +158,7 @@ class LocalServices {
   env::Timer host_timer_{executor_, [this] { publish_host(); }};
   env::Timer presence_timer_{executor_, [this] { retry_presence(); }};
   std::unique_ptr<LostHosts> lost_hosts_;
+  std::optional<RemoteDrain> remote_drain_;
 
   Survey survey_;
   std::map<uint32_t, LeasedRecords> markers_;  // by keep-if-lost, in seconds

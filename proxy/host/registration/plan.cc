@@ -35,6 +35,15 @@ std::optional<Write> next_put(const Records& records) {
     if (wanted.alone || is_full(records, write.request)) break;
   }
   if (write.records.empty()) return std::nullopt;
+  const bool only_presence =
+      write.records.size() == 1 && records.is_presence(write.records.front().first);
+  if (!records.fence.empty() && !only_presence) {
+    client::if_modified_at(write.request, records.fence, 0);
+    etcdserverpb::RangeRequest& read = *write.request.add_failure()->mutable_request_range();
+    read.set_key(records.fence);
+    if (records.fence.ends_with('/')) read = client::prefix_request(records.fence);
+    write.request.mutable_compare()->rbegin()->set_range_end(read.range_end());
+  }
   return write;
 }
 

@@ -7,7 +7,8 @@
 //   none            any, not adopted  delete it, if it is still on our lease
 //   none            a leftover        delete it, if it still has that value
 //
-// Each write is a batch of records of one kind.
+// Each write is a batch of records of one kind. Puts fail while the *fence* key exists, or any key
+// below a fence that ends in a slash.
 #pragma once
 
 #include <cstddef>
@@ -49,6 +50,7 @@ struct Records {
   std::map<std::string, KnownRecord> known;
   std::map<std::string, std::string> leftovers;  // that an earlier process may have written
   const HostPresence* presence = nullptr;        // extends the writes of its key
+  std::string fence;  // "": none. It does not apply to the key of `presence` alone
   bool delete_alone = false;                     // a batch of deletions was denied
   int max_operations = kMaxOperations;           // halved when the members find a batch too large
 

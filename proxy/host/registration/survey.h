@@ -14,9 +14,9 @@
 
 #include "etcd/client/call.h"
 #include "etcd/services/records.h"
+#include "proxy/host/catalog/port_probes.h"
 #include "proxy/host/registration/plan.h"
 #include "proxy/host/registration/reconcile.h"
-#include "proxy/host/catalog/port_probes.h"
 
 namespace gatehouse::agent {
 

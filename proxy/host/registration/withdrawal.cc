@@ -27,9 +27,8 @@ Withdrawal::Withdrawal(env::Executor& executor, rpc::CallTarget& members, const 
       options_(options),
       done_(std::move(done)),
       caller_(executor, members, 2 * kCallTimeoutMs),  // the timer comes first
-      timer_(executor, [this] {
-        finish(caller_.busy() ? unavailable("no answer in time") : error_);
-      }) {
+      timer_(executor,
+             [this] { finish(caller_.busy() ? unavailable("no answer in time") : error_); }) {
   const bool has_work = lease_ != 0 || !records.leftovers.empty();
   timer_.arm(has_work ? kCallTimeoutMs : 0);
   if (!has_work) return;

@@ -15,7 +15,7 @@ namespace gatehouse::templates {
 
 struct Input {
   using Values = catalog::Values;
-  using Services = std::map<std::string, Values>;     // by name: the records of its instances
+  using Services = std::map<std::string, Values>;  // by name: the records of its instances
 
   // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
   // so that "/a" and "/b/" must produce the same names. Unless `raw`, "/a" excludes "/ab".

@@ -159,7 +159,8 @@ std::vector<Declarations> join_by_prefix(const std::vector<Declarations>& groups
     // It grows by each earlier group that has one of its prefixes.
     for (size_t next = 0; next < own.size(); ++next) {
       for (const std::string& prefix : options.prefixes_of(own[next])) {
-        const size_t other = std::exchange(place_of.try_emplace(prefix, place).first->second, place);
+        const size_t other =
+            std::exchange(place_of.try_emplace(prefix, place).first->second, place);
         if (other == place) continue;
         std::ranges::move(std::exchange(joined[other], {}), std::back_inserter(own));
       }

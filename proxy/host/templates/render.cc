@@ -17,8 +17,8 @@
 #include "common/codec/percent.h"
 #include "common/env/whole_file.h"
 #include "common/net/address.h"
-#include "proxy/host/templates/nested_instances.h"
 #include "proxy/host/dns/service.h"
+#include "proxy/host/templates/nested_instances.h"
 
 namespace gatehouse::templates {
 namespace {

@@ -32,8 +32,8 @@ class Templates {
   using Options = InputFeed::Options;
 
   // What is referred to outlives it.
-  Templates(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options, metrics::Registry& registry,
-            FailingFiles& failing);
+  Templates(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
+            metrics::Registry& registry, FailingFiles& failing);
   ~Templates();
 
   // All that is declared, in place of what was before. The file of a template that goes stays.
@@ -61,7 +61,7 @@ class Templates {
   FailingFiles& failing_;
   mutable Mutex mutex_;
   std::map<std::string, Status> results_ GUARDED_BY(mutex_);  // of the last pass, by destination
-  Snapshots pending_ GUARDED_BY(mutex_);  // that the thread has not taken yet
+  Snapshots pending_ GUARDED_BY(mutex_);                      // that the thread has not taken yet
   loop::LoopThreads thread_{"templates", 1};
 
   // Of that thread.

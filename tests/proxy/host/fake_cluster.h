@@ -43,7 +43,7 @@ class FakeCluster : public etcd::testing::FakeKeys {
         });
     add<etcdserverpb::LeaseRevokeRequest, etcdserverpb::LeaseRevokeResponse>(
         "etcdserverpb.Lease", "LeaseRevoke", [this](const auto& request, auto&) {
-          revoke(request.id());
+          end_lease(request.id());
           return Status();
         });
     add<etcdserverpb::LeaseTimeToLiveRequest, etcdserverpb::LeaseTimeToLiveResponse>(
@@ -69,13 +69,13 @@ class FakeCluster : public etcd::testing::FakeKeys {
     expire();
     return leases_.size();
   }
-  void revoke(int64_t lease) {
+  void end_lease(int64_t lease) {
     leases_.erase(lease);
     FakeKeys::revoke(lease);
   }
   void grant(int64_t id, int64_t ttl_s) { leases_[id] = {ttl_s, sim_.now_ms() + ms(ttl_s)}; }
   // By another client, so the key is not listed in `deleted`.
-  void remove(const std::string& key) { pairs.erase(key); }
+  void lose(const std::string& key) { pairs.erase(key); }
   // No leader: nothing is answered and no lease ends; when there is one again, their time begins
   // anew.
   void set_away(bool away) {
@@ -122,7 +122,7 @@ class FakeCluster : public etcd::testing::FakeKeys {
     for (const auto& [id, lease] : leases_) {
       if (lease.ends_ms <= sim_.now_ms()) ended.push_back(id);
     }
-    for (const int64_t id : ended) revoke(id);
+    for (const int64_t id : ended) end_lease(id);
   }
 
   Status carry_out(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "proxy/host/registration/local_services.h"
 #include "proxy/host/dns/kept_records.h"
+#include "proxy/host/registration/local_services.h"
 #include "tests/common/sim/executor.h"
 #include "tests/common/sim/memory_network.h"
 #include "tests/proxy/host/fake_cluster.h"
@@ -188,7 +188,8 @@ class KeepIfLost : public ::testing::Test {
   Link reader_link_{sim_, cluster_.target};
   metrics::Registry registry_;
   const Metrics metrics_{registry_};
-  catalog::KeptContext kept_host_{sim_, reader_link_, *dialer_, "/skydns", registry_, log::Logger()};
+  catalog::KeptContext kept_host_{sim_,      reader_link_, *dialer_,
+                                  "/skydns", registry_,    log::Logger()};
   Declaration web_;
   bool drained_ = false;
   int64_t retention_s_ = 0;  // of the next process
@@ -370,7 +371,7 @@ TEST_F(KeepIfLost, ADrainHoldsAfterARestoreOfTheMarkerOfAFormerName) {
 
 TEST_F(KeepIfLost, AMarkerThatWasDeletedWithItsRecordReturnsWithIt) {
   const auto before = cluster_.keys();
-  for (const auto& [key, value] : before) cluster_.remove(key);
+  for (const auto& [key, value] : before) cluster_.lose(key);
   pass(2 * kTtlMs + 5000);
   EXPECT_EQ(cluster_.keys(), before);
 }
@@ -564,7 +565,7 @@ TEST_F(KeepIfLost, AThousandKeptInstancesCostLittleAndADrainStillAppliesInTime) 
   EXPECT_LT(cluster_.response_bytes, 1000U);
   EXPECT_LE(cluster_.reads - reads, 5 * 16);
 
-  cluster_.remove("/skydns-status/local/cluster/web/a#keep");
+  cluster_.lose("/skydns-status/local/cluster/web/a#keep");
   EXPECT_LT(pass(6000), uint64_t{web_.ttl_s} * 1000);
   EXPECT_EQ(reader_->merge(mirror_).size(), kInstances - 1);
 }

@@ -51,7 +51,7 @@ TEST_F(LeasedRecordsTest, LeaveALeaseWhoseIdAnotherClientHasTaken) {
   set("a", "1");
   for (const int64_t ttl_s : {15, 3600}) {
     const int64_t taken = cluster_.lease_of("a");
-    cluster_.revoke(taken);
+    cluster_.end_lease(taken);
     cluster_.grant(taken, ttl_s);
     cluster_.put("theirs", "2", taken);
     sim_.advance(31'000);
@@ -69,7 +69,7 @@ TEST_F(LeasedRecordsTest, AfterALateRenewalATakenLeaseIsNeitherUsedNorRevoked) {
     records.set("a", "1");
     sim_.advance(14'000);
     const int64_t taken = cluster.lease_of("a");
-    cluster.revoke(taken);
+    cluster.end_lease(taken);
     cluster.grant(taken, 15);
     cluster.put("theirs", "2", taken);
     sim_.advance(1500);
@@ -116,7 +116,7 @@ TEST_F(LeasedRecordsTest, ALeftoverIsTriedOnceWhileDeniedWritesBackOff) {
 TEST_F(LeasedRecordsTest, AreAdoptedWithTheirLease) {
   start();
   for (const char* key : {"erased", "kept", "undeclared"}) set(key, "1");
-  const std::string saved = records_->hand_over();
+  const Handover::Lease saved = records_->hand_over();
   start();
   records_->adopt(saved);
   records_->erase("erased");
@@ -190,7 +190,7 @@ TEST_F(LeasedRecordsTest, ThatOthersDeleteComeBack) {
   Keys all;
   for (int i = 100; i < 300; ++i) set(std::to_string(i), all[std::to_string(i)] = "x");
   sim_.advance(1'000);
-  for (const char* key : {"100", "163", "164", "299"}) cluster_.remove(key);
+  for (const char* key : {"100", "163", "164", "299"}) cluster_.lose(key);
   cluster_.put("200", all["200"] = "of another host with this name");
   sim_.advance(30'000);
   EXPECT_EQ(cluster_.keys(), all);
@@ -230,11 +230,11 @@ TEST_F(LeasedRecordsTest, AreWrittenAnewWhenTheLeaseHasEnded) {
   set("a", "1");
   set("b", "2");
   const int64_t first = cluster_.lease_of("a");
-  cluster_.revoke(first);
+  cluster_.end_lease(first);
   sim_.advance(5'000);  // the next renewal
   EXPECT_EQ(cluster_.keys(), (Keys{{"a", "1"}, {"b", "2"}}));
   // The same when a write finds it out.
-  cluster_.revoke(cluster_.lease_of("a"));
+  cluster_.end_lease(cluster_.lease_of("a"));
   set("c", "3");
   EXPECT_EQ(cluster_.keys().size(), 3u);
   EXPECT_EQ(log_.count("the lease of this host's services has expired"), 2u);

@@ -120,6 +120,29 @@ TEST_F(LocalServicesTest, AreThereWhileTheyAreHealthy) {
   EXPECT_THAT(registry_.serialize(), HasSubstr("gatehouse_proxy_services_registered 1\n"));
 }
 
+TEST_F(LocalServicesTest, AreChangedOneByOne) {
+  using Change = ServiceChange::Kind;
+  const auto change = [this](Change kind, const Declaration& changed) {
+    services_->change({kind, changed, "deploying"});
+    sim_.advance(100);
+  };
+  listen(1);
+  listen(5432);
+  declare({service("a", 1)});
+  change(Change::kAdd, service("db", 5432));
+  EXPECT_TRUE(has(kDbKey));
+  change(Change::kDrain, service("db", 0));
+  EXPECT_FALSE(has(kDbKey));
+  EXPECT_THAT(cluster_.keys()[kDbStatusKey], HasSubstr("deploying"));
+  change(Change::kResume, service("db", 0));
+  EXPECT_TRUE(has(kDbKey));
+  change(Change::kDrain, service("db", 0));
+  change(Change::kRemove, service("db", 0));
+  EXPECT_EQ(cluster_.keys().size(), 1U);
+  change(Change::kAdd, service("db", 5432));
+  EXPECT_TRUE(has(kDbKey)) << "its drain has ended with it";
+}
+
 TEST_F(LocalServicesTest, ThatStayDeclaredAreNotTouched) {
   listen(1);
   listen(2);
@@ -310,7 +333,7 @@ TEST_F(LocalServicesTest, PublishAFailureOnceForEachCause) {
   EXPECT_THAT(cluster_.keys().at(kDbStatusKey), ::testing::Not(HasSubstr("connection refused")));
   EXPECT_EQ(cluster_.writes, 2) << "two causes";
 
-  cluster_.revoke(cluster_.lease_of(kDbStatusKey));  // as by a restore
+  cluster_.end_lease(cluster_.lease_of(kDbStatusKey));  // as by a restore
   services_->on_reconnected();
   sim_.advance(6000);
   EXPECT_TRUE(has(kDbStatusKey));

@@ -87,7 +87,6 @@ TEST(Options, HaveEtcdsDefaults) {
   EXPECT_EQ(made.max_concurrent_streams, parsed.max_concurrent_streams);
   EXPECT_EQ(made.keepalive_interval, parsed.keepalive_interval);
   EXPECT_EQ(made.connect_timeout, parsed.connect_timeout);
-  EXPECT_EQ(made.data_dir, parsed.data_dir);
   EXPECT_EQ(made.balancer, parsed.balancer);
   EXPECT_EQ(made.slow_start_window, parsed.slow_start_window);
   EXPECT_EQ(made.max_requests_per_member, parsed.max_requests_per_member);

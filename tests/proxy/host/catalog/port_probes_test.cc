@@ -46,7 +46,8 @@ TEST(PortProbes, AreBoundedAndAllFinish) {
   env::SimExecutor sim;
   catalog::PortProbes probes(sim, dialer);
   size_t failed = 0;
-  std::vector<std::shared_ptr<catalog::PortProbes::Probe>> all(3 * catalog::PortProbes::kMaxRunning);
+  std::vector<std::shared_ptr<catalog::PortProbes::Probe>> all(3 *
+                                                               catalog::PortProbes::kMaxRunning);
   for (auto& probe : all)
     probe = probes.start("a:1", [&](bool accepted) { failed += accepted ? 0 : 1; });
   sim.advance(1);

@@ -67,7 +67,8 @@ class ConnectionTest : public ::testing::Test {
   }
 
   env::SimExecutor executor_;
-  mirror::Mirrors mirrors_{{.prefixes = {"/skydns/"}, .max_stale_ms = kMaxStaleMs, .internal_prefix = "/skydns/"}};
+  mirror::Mirrors mirrors_{
+      {.prefixes = {"/skydns/"}, .max_stale_ms = kMaxStaleMs, .internal_prefix = "/skydns/"}};
   proxy::MirroredRecords records_{executor_, mirrors_};
   rpc::Server server_;
   rpc::LocalTarget members_{server_, executor_};

@@ -29,7 +29,8 @@ TEST(JoinByPrefix, GivesEachPrefixAndEachGroupOneFeed) {
     for (const TemplateDeclaration& each : feed) names.insert(each.destination);
     feeds.insert(names);
   }
-  EXPECT_EQ(feeds, (decltype(feeds){{"a", "b", "d", "e", "f"}, {"c"}, std::set<std::string>{"g", "h"}}));
+  EXPECT_EQ(feeds,
+            (decltype(feeds){{"a", "b", "d", "e", "f"}, {"c"}, std::set<std::string>{"g", "h"}}));
 }
 
 }  // namespace

@@ -107,7 +107,7 @@ TEST(Render, NeedsEveryKeyThatItDoesNotTestFor) {
            Case{"a", none, "a"},
        }) {
     const Result<Rendering> file = render(c.source, c.input, {.keys = {"/c"}});
-    const std::string& message = file.status().message();
+    const std::string message = file.status().message();
     EXPECT_EQ(file.ok() ? file->text : message.substr(0, message.find(';') + 1), c.expected);
   }
 }
