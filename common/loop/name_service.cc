@@ -44,10 +44,10 @@ Result<Texts> libc_addresses(const std::string& host) {
 }
 
 // The C library ignores a line of the hosts file whose name ends with a dot, and abandons a search at
-// the first domain that is refused.
+// the first domain that is refused. It may then report that the name does not exist.
 Texts names_that_etcd_also_tries(const std::string& host, const Status& failure) {
-  if (failure.code() == StatusCode::kNotFound) return {host + '.'};
   Texts names;
+  if (failure.code() == StatusCode::kNotFound) names.push_back(host + '.');
   for (char** domain = _res.dnsrch; *domain != nullptr; ++domain) {
     names.push_back(host + '.' + *domain + '.');
   }
