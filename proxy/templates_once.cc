@@ -139,11 +139,11 @@ bool write_templates(const TemplateList& selected, const templates::Snapshots& i
     results[destination] = status;
     if (results.size() == selected.size()) loop.stop();
   };
-  const templates::RenderedFile::Context context{loop, commands, metrics, log::Logger(), on_pass};
+  const templates::RenderedFile::Context context{loop,          commands, metrics,
+                                                 log::Logger(), on_pass,  /*reloads=*/false};
   std::list<templates::FileGroup> groups;
   for (TemplateList& group : templates::group_by_reload(selected)) {
     for (templates::TemplateDeclaration& each : group) {
-      each.reload.clear();
       each.wait_ms = each.max_wait_ms = 0;
       // For the warnings. The pass reports an error.
       static_cast<void>(render_with_warnings(each, inputs.at(each.destination)));

@@ -213,7 +213,10 @@ Exit wait_for_cluster(const Invocation& in, LocalProxy& proxy, const std::string
       // The record of a changed declaration stays registered until its new checks have a result.
       const bool unchecked =
           must_pass && (service["state"].text() != "healthy" || service["verifying"].is_true());
-      if (service["registered"].is_true() != drained && !unchecked) continue;
+      // Of a drained instance, "registered" says only that a record may be left.
+      const bool registered =
+          service["registered"].is_true() && (drained || !service["drained"].is_true());
+      if (registered != drained && !unchecked) continue;
       if (drained) {
         left.error =
             name + " is drained, but the cluster still has it; the proxy keeps trying: see its log";

@@ -7,6 +7,8 @@
 #include <set>
 #include <thread>
 
+#include "common/base/ascii.h"
+#include "common/base/text_list.h"
 #include "common/codec/json_writer.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/rpc.h"
@@ -23,10 +25,11 @@ namespace {
 // A host is known by its name and its address, because clones share a name.
 struct RemoteHost {
   std::string name;
-  std::string drain_key;
-  bool alive = false;
+  std::string address;
+  std::string drain_key;  // each group on the host has its own
   bool drained = false;
   std::vector<etcd::HostRecord> records;  // one for each of its proxies
+  std::set<int64_t> leases;               // of those that are alive
 };
 
 // The addresses of instances, by the key of their record or marker.
@@ -37,24 +40,25 @@ std::vector<RemoteHost> hosts_named(const etcd::ServiceKeys& keys,
                                     const etcdserverpb::RangeResponse& all,
                                     const std::string& name) {
   std::map<std::string, RemoteHost> hosts;  // by drain key
-  std::set<std::string> alive;              // these keys sort first
+  std::map<std::string, int64_t> alive;     // the leases, by host ID; these keys sort first
   for (const mvccpb::KeyValue& pair : all.kvs()) {
     const std::string& key = pair.key();
     const std::string id = etcd::host_id_of(key);
     if (key.starts_with(keys.alive())) {
-      alive.insert(id);
+      alive[id] = pair.lease();
     } else if (key.starts_with(keys.drains())) {
       // The drain outlives the host's record.
       const std::string directory = key.substr(0, key.rfind('/'));
       const std::string own_name = directory.substr(directory.find_last_of(":/") + 1);
       if (!is_named({.host_name = own_name, .address = id}, name)) continue;
-      hosts[key] = {.name = own_name, .drain_key = key, .drained = true};
+      hosts[key] = {.name = own_name, .address = id, .drain_key = key, .drained = true};
     } else if (const auto record = etcd::parse_host_record(key, pair.value())) {
       if (!is_named(*record, name)) continue;
       RemoteHost& host = hosts[keys.drain_key(*record)];
       host.name = record->host_name;
+      host.address = record->address;
       host.drain_key = keys.drain_key(*record);
-      host.alive = host.alive || alive.contains(id);
+      if (alive.contains(id)) host.leases.insert(alive.at(id));
       host.records.push_back(*record);
     }
   }
@@ -64,26 +68,30 @@ std::vector<RemoteHost> hosts_named(const etcd::ServiceKeys& keys,
   return found;
 }
 
+// `found` gets one entry for each group of the host. A lost host counts, because it may be the one
+// that is meant.
 Exit find_remote_host(Client& client, const etcd::ServiceKeys& keys, const std::string& name,
-                      bool to_drain, RemoteHost& host) {
+                      bool to_drain, std::vector<RemoteHost>& found) {
   etcdserverpb::RangeResponse all;
   CTL_RETURN_IF_FAILED(
       read_hosts(client, keys, to_drain ? "drain --remote HOST" : "resume --remote HOST", all));
-  std::vector<RemoteHost> found = hosts_named(keys, all, name);
-  const auto is_meant = [to_drain](const RemoteHost& each) {
-    return to_drain ? each.alive : each.drained;
+  found = hosts_named(keys, all, name);
+  const auto can_be_meant = [to_drain](const RemoteHost& each) {
+    return to_drain ? !each.records.empty() : each.drained;
   };
-  if (std::ranges::any_of(found, is_meant)) std::erase_if(found, std::not_fn(is_meant));
-  if (found.empty()) {
+  if (std::ranges::any_of(found, can_be_meant)) std::erase_if(found, std::not_fn(can_be_meant));
+  std::set<std::string> distinct;
+  for (const RemoteHost& each : found) {
+    distinct.insert(escape_cell(ascii::lower(each.name) + " at " + each.address));
+  }
+  if (distinct.size() == 1) return {};
+  if (distinct.empty()) {
     return {kExitError, go_quote(name) + ": no such host is recorded below " + keys.hosts() +
                             "; see service hosts, and check --dns-prefix"};
   }
-  if (found.size() > 1) {
-    return {kExitError, go_quote(name) + ": several hosts match; see service hosts, and give a " +
-                            "name or an address that only one of them has"};
-  }
-  host = found.front();
-  return {};
+  return {kExitError, go_quote(name) + ": several hosts match: " +
+                          join_with(std::vector(distinct.begin(), distinct.end()), ", ") +
+                          "; give a name or an address that only one of them has"};
 }
 
 // Calls `run` with consecutive parts of `addresses`, each small enough for one transaction.
@@ -104,6 +112,13 @@ Status in_batches(const InstanceAddresses& addresses,
   return {};
 }
 
+Status read_batch(Client& client, const InstanceAddresses& batch,
+                  etcdserverpb::TxnResponse& found) {
+  etcdserverpb::TxnRequest reads;
+  for (const auto& [key, addresses] : batch) client::then_get(reads, key);
+  return client.call(rpc::kTxn, reads, &found);
+}
+
 // Members check both branches of a transaction, and without a comparison never take the second.
 Status check_write_permission(Client& client, const InstanceAddresses& records) {
   return in_batches(records, [&client](const InstanceAddresses& batch) {
@@ -120,10 +135,8 @@ Status check_write_permission(Client& client, const InstanceAddresses& records) 
 // `ttl_s` to their longest DNS TTL.
 Status delete_instances(Client& client, const InstanceAddresses& instances, uint32_t& ttl_s) {
   return in_batches(instances, [&](const InstanceAddresses& batch) {
-    etcdserverpb::TxnRequest reads;
-    for (const auto& [key, addresses] : batch) client::then_get(reads, key);
     etcdserverpb::TxnResponse found;
-    GATEHOUSE_RETURN_IF_ERROR(client.call(rpc::kTxn, reads, &found));
+    GATEHOUSE_RETURN_IF_ERROR(read_batch(client, batch, found));
     etcdserverpb::TxnRequest deletions;
     for (const auto& result : found.responses()) {
       for (const mvccpb::KeyValue& pair : result.response_range().kvs()) {
@@ -142,8 +155,31 @@ Status delete_instances(Client& client, const InstanceAddresses& instances, uint
   });
 }
 
+// A host's record lags behind new services, but their records are on its lease.
+Status add_unlisted(Client& client, const etcd::ServiceKeys& keys, int64_t lease,
+                    InstanceAddresses& records) {
+  etcdserverpb::LeaseTimeToLiveResponse attached;
+  GATEHOUSE_RETURN_IF_ERROR(
+      client.call(rpc::kLeaseTimeToLive, client::lease_keys_request(lease), &attached));
+  InstanceAddresses leased;
+  for (const std::string& key : attached.keys()) {
+    if (key.starts_with(keys.records())) leased.try_emplace(key);
+  }
+  return in_batches(leased, [&](const InstanceAddresses& batch) {
+    etcdserverpb::TxnResponse found;
+    GATEHOUSE_RETURN_IF_ERROR(read_batch(client, batch, found));
+    for (const auto& result : found.responses()) {
+      for (const mvccpb::KeyValue& pair : result.response_range().kvs()) {
+        const auto instance = etcd::parse_live_record(pair.value());
+        if (instance && pair.lease() == lease) records[pair.key()].insert(instance->address);
+      }
+    }
+    return Status();
+  });
+}
+
 Exit drain_remote_host(const Invocation& in, Client& client, const etcd::ServiceKeys& keys,
-                       const RemoteHost& host, const InstanceAddresses& records) {
+                       const RemoteHost& host, InstanceAddresses records) {
   etcdserverpb::TxnRequest put;
   const std::string& reason = in.flags.text("reason");
   client::then_put(put, host.drain_key, reason.empty() ? "drained from another machine" : reason,
@@ -151,6 +187,11 @@ Exit drain_remote_host(const Invocation& in, Client& client, const etcd::Service
   etcdserverpb::TxnResponse response;
   CTL_RETURN_IF_ERROR(
       client.call(rpc::kTxn, put, &response).with_context("cannot write " + host.drain_key));
+  for (const int64_t lease : host.leases) {
+    CTL_RETURN_IF_ERROR(add_unlisted(client, keys, lease, records)
+                            .with_context("the drain is incomplete, so repeat it: cannot list the "
+                                          "keys of the host's lease"));
+  }
   // The markers go first, because one without its record makes other hosts keep the instance.
   InstanceAddresses markers;
   for (const auto& [key, addresses] : records) markers[keys.marker_key(key)] = addresses;
@@ -164,7 +205,7 @@ Exit drain_remote_host(const Invocation& in, Client& client, const etcd::Service
   return {};
 }
 
-// Until each instance of the host is healthy, or is drained on the host itself.
+// Until the host is listed as healthy.
 Exit wait_for_remote_host(const Invocation& in, Client& client, const std::string& drain_key,
                           std::chrono::nanoseconds limit) {
   const auto deadline = std::chrono::steady_clock::now() + limit;
@@ -208,30 +249,43 @@ Exit resume_remote_host(const Invocation& in, Client& client, const RemoteHost& 
 Exit check_drainable(const RemoteHost& host) {
   for (const etcd::HostRecord& record : host.records) {
     if (record.obeys_remote_drain) continue;
-    return {kExitError, "the proxy of " + escape_cell(host.name) + " (release " +
-                            escape_cell(record.release) +
-                            ") would register its services again; upgrade it, or drain it there"};
+    return {kExitError,
+            "the proxy of " + escape_cell(host.name) + " (release " + escape_cell(record.release) +
+                ") would register its services again. It needs a release after 0.6.0, and "
+                "permission to read " +
+                escape_cell(host.drain_key) +
+                ", which it notices within a minute. Or drain the host there"};
   }
   return {};
 }
 
-Exit change_remote_host(bool drained, Invocation& in, Client& client) {
-  const etcd::ServiceKeys keys(dns_prefix_of(in));
-  RemoteHost host;
-  CTL_RETURN_IF_FAILED(find_remote_host(client, keys, in.flags.text("remote"), drained, host));
-  if (drained) CTL_RETURN_IF_FAILED(check_drainable(host));
+InstanceAddresses listed_records(const etcd::ServiceKeys& keys, const RemoteHost& host) {
   InstanceAddresses records;
   for (const etcd::HostRecord& record : host.records) {
     for (const auto& [path, instance] : record.instances) {
       if (instance.state != "refused") records[keys.record_key(path)].insert(instance.address);
     }
   }
-  CTL_RETURN_IF_ERROR(check_write_permission(client, records)
-                          .with_context("the user must be allowed to write the host's records "
-                                        "below " +
-                                        keys.records()));
-  CTL_RETURN_IF_FAILED(drained ? drain_remote_host(in, client, keys, host, records)
-                               : resume_remote_host(in, client, host));
+  return records;
+}
+
+Exit change_remote_host(bool drained, Invocation& in, Client& client) {
+  const etcd::ServiceKeys keys(dns_prefix_of(in));
+  std::vector<RemoteHost> groups;
+  CTL_RETURN_IF_FAILED(find_remote_host(client, keys, in.flags.text("remote"), drained, groups));
+  for (const RemoteHost& each : groups) {
+    if (drained) CTL_RETURN_IF_FAILED(check_drainable(each));
+    CTL_RETURN_IF_ERROR(check_write_permission(client, listed_records(keys, each))
+                            .with_context("the user must be allowed to write the host's records "
+                                          "below " +
+                                          keys.records()));
+  }
+  for (const RemoteHost& each : groups) {
+    CTL_RETURN_IF_FAILED(drained
+                             ? drain_remote_host(in, client, keys, each, listed_records(keys, each))
+                             : resume_remote_host(in, client, each));
+  }
+  const RemoteHost& host = groups.front();
   codec::JsonWriter json;
   json.begin_object().field("host", host.name).end_object();
   const auto say = [&](Output& out) {

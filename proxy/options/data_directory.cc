@@ -2,8 +2,11 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
+#include <set>
+#include <string_view>
 #include <system_error>
 
 #include "common/codec/percent.h"
@@ -21,28 +24,39 @@ fs::path state_home() {
   return ::geteuid() != 0 && absolute(home) ? fs::path(home) / ".local/state" : "/var/lib";
 }
 
-// The original is removed only once the copy is complete and durable.
-std::error_code move_directory(const fs::path& from, const fs::path& to) {
+// `to` appears only once it is complete and durable.
+std::error_code copy_directory(const fs::path& from, const fs::path& to) {
   std::error_code error;
-  fs::rename(from, to, error);
-  if (error != std::errc::cross_device_link) return error;
   const fs::path copy = to.string() + ".new";
   fs::remove_all(copy, error);
   if (!error) fs::copy(from, copy, fs::copy_options::recursive, error);
   ::sync();
   if (!error) fs::rename(copy, to, error);
   ::sync();
+  return error;
+}
+
+std::error_code move_directory(const fs::path& from, const fs::path& to) {
+  std::error_code error;
+  fs::rename(from, to, error);
+  if (error != std::errc::cross_device_link) return error;
+  error = copy_directory(from, to);
   if (!error) fs::remove_all(from, error);
   return error;
 }
 
 }  // namespace
 
-std::string default_data_directory(const net::Address& listen_address) {
-  const bool has_port = listen_address.kind == net::Address::Kind::kTcp;
+std::string default_data_directory(const std::vector<net::Address>& listen_addresses) {
+  const auto tcp =
+      std::ranges::find(listen_addresses, net::Address::Kind::kTcp, &net::Address::kind);
+  const net::Address& address = tcp != listen_addresses.end() ? *tcp : listen_addresses.front();
+  // Only one proxy can have a port on any of these, and it may change between them.
+  const std::set<std::string_view> usual = {"", "0.0.0.0", "::", "127.0.0.1", "localhost"};
+  const bool port_suffices = tcp != listen_addresses.end() && usual.contains(address.host);
   return state_home() / "gatehouse-proxy" /
-         (has_port ? std::to_string(listen_address.port)
-                   : codec::percent_encode(listen_address.to_string(), "-_."));
+         (port_suffices ? std::to_string(address.port)
+                        : codec::percent_encode(address.to_string(), "-_.:"));
 }
 
 Status adopt_former_data_directory(const std::string& former, const std::string& directory) {
@@ -57,8 +71,13 @@ Status adopt_former_data_directory(const std::string& former, const std::string&
   }
   fs::create_directories(fs::path(directory).parent_path(), error);
   if (!error && is_link) {
+    // If another proxy has left the link, both get the drains that they have shared so far.
     const fs::path target = fs::canonical(former, error);
-    if (!error) fs::create_directory_symlink(target, directory, error);
+    if (!error && fs::equivalent(target.parent_path(), fs::path(directory).parent_path(), error)) {
+      error = copy_directory(target, directory);
+    } else if (!error) {
+      fs::create_directory_symlink(target, directory, error);
+    }
   } else if (!error) {
     error = move_directory(former, directory);
     if (!error) fs::create_directory_symlink(directory, former, error);

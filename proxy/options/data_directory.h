@@ -3,14 +3,16 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/base/status.h"
 #include "common/net/address.h"
 
 namespace gatehouse::proxy {
 
-// $XDG_STATE_HOME/gatehouse-proxy/PORT. The port keeps the proxies of one user apart.
-std::string default_data_directory(const net::Address& listen_address);
+// $XDG_STATE_HOME/gatehouse-proxy/PORT, or HOST:PORT if another proxy could have the same port.
+// `listen_addresses` is not empty.
+std::string default_data_directory(const std::vector<net::Address>& listen_addresses);
 
 // Releases up to 0.6.0 used default.proxy in the working directory. Moves that to `directory`, and
 // leaves a link for a process that is being replaced, or for a rollback. Fails without any change if

@@ -134,7 +134,7 @@ void Translator::listening() {
   options_.data_dir = settings_.string("data-dir");
   options_.data_dir_given = !options_.data_dir.empty();
   if (!options_.data_dir_given && !options_.listen_addresses.empty()) {
-    options_.data_dir = default_data_directory(options_.listen_addresses.front());
+    options_.data_dir = default_data_directory(options_.listen_addresses);
   }
 
   if (const std::string& text = settings_.string("metrics-addr"); !text.empty()) {

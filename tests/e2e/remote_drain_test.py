@@ -57,6 +57,27 @@ class RemoteDrain(HostCase):
         self.assertEqual({each["address"]: each["state"] for each in self.listed().values()},
                          {"127.0.0.1:80": "healthy", "127.0.0.2:80": "drained"})
 
+    def test_a_lost_clone_is_not_mistaken_for_the_other(self):
+        clones = [self.host([{"name": "web", "port": 80, "check": "none"}], f"--services-address=127.0.0.{n}") for n in (1, 2)]
+        wait_for(lambda: len(self.admin("get --prefix /skydns-hosts/alive/ --keys-only").split()) == 2, "both")
+        clones[0].kill()
+        wait_for(lambda: self.admin("get --prefix /skydns-hosts/lost/"), "the loss")
+        code, _, err = self.remote("drain", HOST)
+        self.assertEqual((code, len(self.records())), (1, 1))
+        self.assertRegex(err, r"several hosts match: \S+ at 127.0.0.1, \S+ at 127.0.0.2")
+
+    def test_it_takes_all_groups_and_does_not_depend_on_the_retention(self):
+        proxies = [self.host([{"name": group, "port": 80, "check": "none"}], "--services-address=127.0.0.1", f"--services-group={group}")
+                   for group in ("one", "two")]
+        wait_for(lambda: len(self.records()) == len(self.admin("get --prefix /skydns-hosts/alive/ --keys-only").split()) == 2, "both")
+        self.assertEqual((self.remote("drain", HOST)[0], self.records()), (0, []))
+        proxies[0].kill()
+        proxies[0].flags.append("--services-retention=0s")
+        proxies[0].start()
+        self.assert_logs(proxies[0], "this host has been drained from another machine")
+        self.assertEqual((self.records(), self.remote("resume", HOST)[0]), ([], 0))
+        wait_for(lambda: len(self.records()) == 2, "both to return", 30)
+
     def test_it_needs_write_permission_on_the_records(self):
         self.enable_auth()
         self.admin("role grant-permission reader readwrite --prefix /skydns-hosts/")
@@ -64,6 +85,33 @@ class RemoteDrain(HostCase):
         code, _, err = self.remote("drain", HOST, "--user=reader:pw")
         self.assertEqual((code, len(self.records()), self.admin("get --prefix /skydns-hosts/drained/")), (1, 3, ""))
         self.assertIn("must be allowed to write the host's records", err)
+
+    def test_a_host_that_may_not_read_its_drain_is_refused_until_it_may(self):
+        self.enable_auth()
+        for prefix in ("/skydns-status/", "/skydns-hosts/alive/", "/skydns-hosts/known/", "/skydns-hosts/lost/"):
+            self.admin(f"role grant-permission host readwrite --prefix {prefix}")
+        self.start("--user=host:pw")
+        code, _, err = self.remote("drain", HOST)
+        self.assertEqual((code, len(self.records())), (1, 3))
+        self.assertIn("permission to read /skydns-hosts/drained/", err)
+        self.admin("role grant-permission host read --prefix /skydns-hosts/drained/")
+        wait_for(lambda: self.remote("drain", HOST)[0] == 0, "the proxy to notice its permission", 60)
+        self.settle(a_web="drained", a_db="drained")
+        self.assertEqual(self.records(), [])
+
+    def test_it_takes_services_that_the_host_has_not_listed_yet(self):
+        proxy = self.start()
+        for number in range(300):
+            self.assertTrue(support.try_post(proxy.port, "/local/services", {"name": f"s{number}", "port": 80, "check": "none"}))
+        self.assertEqual(self.remote("drain", HOST)[0], 0)
+        self.assertEqual(self.records(), [])
+
+    def test_a_local_resume_right_after_it_fails(self):
+        proxy = self.start()
+        self.assertEqual(self.remote("drain", HOST)[0], 0)
+        code, _, err = self.service(proxy, "resume", "web", "--wait", "--command-timeout=3s")
+        self.assertEqual(code, 1)
+        self.assertIn("service resume --remote", err)
 
     def test_a_host_that_would_undo_it_is_refused(self):
         self.admin('put /skydns-hosts/known/old@1 {"host_name":"old","retention":3600,"release":"0.6.0","group":"g"}')

@@ -25,7 +25,7 @@ class OnGatehouse(support.Case):
 
     def render(self, *names, **fields):
         """Starts a proxy that renders the key /NAME/v into the file NAME."""
-        (self.files / "in").write_text("<{{key.v}}>")
+        (self.files / "in").write_text("<{{key.v}}{{^key.v}}{{/key.v}}>")
         config = self.files / "proxy.yaml"
         config.write_text(json.dumps({"templates": [{"source": str(self.files / "in"), "destination": str(self.files / name),
                                                      "keys": f"/{name}/", "interval": "100ms", **fields} for name in names]}))

@@ -85,6 +85,11 @@ class Templates(AgentCase):
             self.assertEqual(self.out.exists() and self.out.read_text(), bool(value) and "good")
         self.assertFalse(marker.exists())
         self.assertEqual(once(config, f"127.0.0.1:{cluster.free_port()}")[0], os.EX_TEMPFAIL)
+        support.put(self.member_port, "/c/a", "good")
+        file = pathlib.Path(config.partition("=")[2])
+        file.write_text(file.read_text().replace('"1m"', '"0s"'))
+        self.proxy([self.member], config)
+        wait_for(marker.exists, "the reload that was left")
 
     @as_root
     def test_a_deleted_key_leaves_the_file_and_is_a_problem_everywhere(self):

@@ -43,7 +43,8 @@ class Pages(support.Case):
         script = "".join(script_for(command) for command, _ in commands)
         with open(work / "out", "w") as out, open(work / "err", "w") as err:
             shell = subprocess.Popen([*cluster.DIE_WITH_PARENT, "bash", "-c", script], cwd=work, start_new_session=True,
-                                     env={"PATH": f"{work}:{os.defpath}"}, stdin=subprocess.DEVNULL, stdout=out, stderr=err)
+                                     env={"PATH": f"{work}:{os.defpath}", "XDG_STATE_HOME": str(work)},
+                                     stdin=subprocess.DEVNULL, stdout=out, stderr=err)
         try:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 shell.wait(TIMEOUT_S)

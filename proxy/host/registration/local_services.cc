@@ -397,7 +397,7 @@ bool LocalServices::is_declared(const std::string& key) const {
 // The tool finds a host by its record. Until the address is known, the drain of any host with this
 // name holds the writes back.
 void LocalServices::follow_remote_drain() {
-  if (remote_drain_ || options_.retention_s == 0) return;
+  if (remote_drain_) return;
   const etcd::HostRecord host{
       .host_name = options_.host_name, .group = options_.group, .address = host_address_};
   remote_drain_.emplace(executor_, members_, keys_.drain_key(host), ttl_ms_ / 3, [this] {
@@ -462,7 +462,7 @@ etcd::HostRecord LocalServices::host_record() const {
                         .release = std::string(kVersion),
                         .certificate_expiry_s = certificate_expiry_s_,
                         .drained = host_drained(),
-                        .obeys_remote_drain = true};
+                        .obeys_remote_drain = remote_drain_ && !remote_drain_->fence().empty()};
   if (std::optional<net::Address> metrics = options_.metrics_address) {
     if (metrics->host.empty() || metrics->host == "0.0.0.0" || metrics->host == "::") {
       metrics->host = host_address_;

@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
@@ -78,8 +79,10 @@ class Cursor {
   }
 
  private:
-  typename std::map<std::string, Value>::const_iterator next_;
-  const typename std::map<std::string, Value>::const_iterator end_;
+  using Iterator = std::ranges::iterator_t<const std::map<std::string, Value>>;
+
+  Iterator next_;
+  const Iterator end_;
 };
 
 struct Write {

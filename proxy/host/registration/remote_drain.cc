@@ -30,7 +30,9 @@ void RemoteDrain::read() {
         reason = pair.value().substr(0, kMaxReasonBytes);
       }
     }
-    if (reason || (!status.ok() && !denied)) timer_.arm(poll_ms_);
+    // Each denial is a line in the members' audit logs.
+    constexpr uint64_t kPollsPerDenial = 12;
+    if (reason || !status.ok()) timer_.arm(denied ? kPollsPerDenial * poll_ms_ : poll_ms_);
     if ((!status.ok() && !denied) || (denied == denied_ && reason == reason_)) return;
     denied_ = denied;
     reason_ = std::move(reason);

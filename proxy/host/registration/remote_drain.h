@@ -2,7 +2,8 @@
 //
 // The tool puts a key for that (etcd/services/records.h), and deletes the host's records itself. The
 // key is the *fence* of this host's writes (plan.h), so they cannot undo the drain however late the
-// proxy learns of it. That is also how it learns: the key is polled only while it exists.
+// proxy learns of it. That is also how it learns: the key is polled only while it exists or is
+// denied.
 //
 // Thread: the executor's.
 #pragma once

@@ -180,6 +180,7 @@ void FileGroup::end_attempt(const Status& status) {
 }
 
 void FileGroup::reload() {
+  if (!context_.reloads) return end_pass();
   Files pending = files_of(units_);
   // The program must not load a file that could be neither accepted nor rolled back.
   const auto stuck =

@@ -28,6 +28,19 @@ namespace mustache = kainjow::mustache;
 constexpr size_t kMaxSourceBytes = size_t{1024} * 1024;
 // In an item of "dirs", what the names of its keys begin with. A tag cannot have this name.
 constexpr char kDirectoryPath[] = "#path";
+// prepare() puts one of these before the name of each section on keys, because the library does not
+// say what it looks a name up for.
+constexpr char kSectionMark = '\x01';
+constexpr char kInvertedMark = '\x02';
+
+bool is_about_keys(std::string_view name) {
+  return name.starts_with("key") || name.starts_with("dirs");
+}
+
+// An empty value counts as false, so that it gets a default.
+mustache::data value_of_key(const std::string& value) {
+  return value.empty() ? mustache::data(false) : mustache::data(value);
+}
 
 // The syntax of the file is unknown, so what a service says of itself keeps only the characters
 // that end no word, string or line in any.
@@ -141,14 +154,14 @@ std::optional<mustache::data> select_keys(const Input& input, const std::string&
   }
   if (!name.starts_with("key.")) return std::nullopt;
   // The prefix may have been declared without its last slash.
-  for (const std::string& key : {directory + rest, directory + '/' + rest}) {
-    if (input.keys.contains(key)) return mustache::data(input.keys.at(key));
+  for (const std::string& key : {directory + rest, (directory + '/').append(rest)}) {
+    if (input.keys.contains(key)) return value_of_key(input.keys.at(key));
   }
   for (const auto& entry : input.prefixes) {
     if (!rest.starts_with(entry.first)) continue;
     const Input::Values& values = input.keys_of(entry.first);
     const auto found = values.find(rest.substr(entry.first.size()));
-    if (found != values.end()) return mustache::data(found->second);
+    if (found != values.end()) return value_of_key(found->second);
   }
   return std::nullopt;
 }
@@ -220,13 +233,18 @@ std::string why_unknown(const std::string& name) {
 // name as nothing.
 class Names final : public mustache::context<std::string> {
  public:
+  using NameInDirectory = std::pair<std::string, std::string>;
+
   explicit Names(const Input& input) : input_(input) {
     whole_.set("host.name", as_one_word(input.host_name));
     whole_.set("host.address", as_one_word(input.host_address));
     push(&whole_);
   }
 
-  const mustache::data* get(const std::string& name) const override {
+  const mustache::data* get(const std::string& marked) const override {
+    const bool inverted = marked.starts_with(kInvertedMark);
+    const bool is_section = inverted || marked.starts_with(kSectionMark);
+    const std::string name = marked.substr(is_section ? 1 : 0);
     latest_ = name;
     if (name == "host.address" && input_.host_address.empty() && !input_.is_sample) {
       refuse("is not known; set --services-address");
@@ -241,7 +259,15 @@ class Names final : public mustache::context<std::string> {
     if (found == nullptr) found = selection(name);
     if (found == nullptr) found = context::get(name);
     if (found == nullptr && !name.starts_with("key.")) refuse(why_unknown(name));
-    if (found == nullptr) missing_.emplace(name, directory());
+    // A subdirectory need not have keys or subdirectories of its own.
+    const bool absent = found == nullptr
+                            ? !is_section
+                            : is_section && found->is_empty_list() && directory().empty();
+    if (inverted) {
+      defaulted_.emplace(name, directory());
+    } else if (absent) {
+      missing_.emplace(name, directory());
+    }
     return found;
   }
 
@@ -257,15 +283,11 @@ class Names final : public mustache::context<std::string> {
     if (status_.ok()) status_ = invalid_argument("{{" + latest_ + "}} " + why);
   }
   const Status& status() const { return status_; }
-  // Each with the directory in which it was first missed.
-  const std::map<std::string, std::string>& missing() const { return missing_; }
-  // The names of the lists of keys and directories that have been used.
-  std::set<std::string> key_lists() const {
-    std::set<std::string> used;
-    for (const auto& [id, value] : selections_) {
-      if (id.first.starts_with("keys") || id.first.starts_with("dirs")) used.insert(id.first);
-    }
-    return used;
+  // The first key or list of keys that was used although it is absent, and has no inverted section.
+  std::optional<NameInDirectory> first_missing() const {
+    const auto found = std::ranges::find_if(
+        missing_, [this](const auto& each) { return !defaulted_.contains(each); });
+    return found == missing_.end() ? std::nullopt : std::optional(*found);
   }
   std::set<std::string> selections_without_tags() const {
     std::set<std::string> used;
@@ -285,7 +307,7 @@ class Names final : public mustache::context<std::string> {
   // Built on first use, because the library needs its own copy of every value.
   const mustache::data* selection(const std::string& name) const {
     const bool of_services = name.starts_with("services");
-    if (!of_services && !name.starts_with("key") && !name.starts_with("dirs")) return nullptr;
+    if (!of_services && !is_about_keys(name)) return nullptr;
     const std::string within = of_services ? "" : directory();
     const auto [found, is_new] = selections_.try_emplace({name, within});
     std::optional<mustache::data>& value = found->second;
@@ -300,11 +322,11 @@ class Names final : public mustache::context<std::string> {
 
   const Input& input_;
   mustache::data whole_;
-  // By name and directory.
-  mutable std::map<std::pair<std::string, std::string>, std::optional<mustache::data>> selections_;
+  mutable std::map<NameInDirectory, std::optional<mustache::data>> selections_;
   mutable std::string latest_;
   mutable Status status_;
-  mutable std::map<std::string, std::string> missing_;
+  mutable std::set<NameInDirectory> missing_;
+  mutable std::set<NameInDirectory> defaulted_;
 };
 
 // The library's messages end in " at <offset>".
@@ -319,17 +341,22 @@ std::string with_line(const std::string& message, std::string_view source) {
   return "line " + std::to_string(line) + ": " + message.substr(0, at);
 }
 
-struct Prepared {
-  std::string source;
-  std::set<std::string> sections;  // their names
-  std::set<std::string> inverted;  // those of them that begin with {{^
-};
+// `tag` is the text between the delimiters. `marks` has those of the open sections on keys.
+std::string mark_section(std::string_view tag, std::string& marks) {
+  const std::string_view name = trim(tag.substr(1));
+  if (tag[0] != '/') marks += tag[0] == '^' ? kInvertedMark : kSectionMark;
+  if (marks.empty()) return std::string(tag);
+  std::string marked = {tag[0], marks.back()};
+  if (tag[0] == '/') marks.pop_back();
+  return marked.append(name);
+}
 
 // The specification removes a line that holds only a comment or a change of delimiters. The library
 // does that only for sections, and only if it renders them. `source` has been accepted by the
 // library.
-Prepared prepare(std::string_view source) {
-  Prepared prepared;
+std::string prepare(std::string_view source) {
+  std::string prepared;
+  std::string marks;
   std::string open = "{{";
   std::string close = "}}";
   size_t done = 0;
@@ -341,9 +368,6 @@ Prepared prepare(std::string_view source) {
     if (closing == std::string_view::npos) break;
     const size_t end = closing + close.size();
     const std::string_view tag = trim(source.substr(inner, closing - inner));
-    if (tag.starts_with('#') || tag.starts_with('^'))
-      prepared.sections.emplace(trim(tag.substr(1)));
-    if (tag.starts_with('^')) prepared.inverted.emplace(trim(tag.substr(1)));
     if (tag.starts_with('=')) {
       std::istringstream(std::string(tag.substr(1, tag.size() - 2))) >> open >> close;
     }
@@ -353,16 +377,19 @@ Prepared prepare(std::string_view source) {
     const bool alone = (left == 0 || source[left - 1] == '\n') &&
                        (right == source.size() || source[right] == '\n');
     const bool standalone = alone && (tag.starts_with('!') || tag.starts_with('='));
-    prepared.source += source.substr(done, (standalone ? left : begin) - done);
-    prepared.source += source.substr(begin, end - begin);
+    prepared += source.substr(done, (standalone ? left : begin) - done);
+    if (tag.find_first_of("#^/") == 0 && is_about_keys(trim(tag.substr(1)))) {
+      prepared.append(open).append(mark_section(tag, marks)).append(close);
+    } else {
+      prepared += source.substr(begin, end - begin);
+    }
     if (alone && tag.starts_with('/')) {
       // An empty section that is always rendered makes the library remove the line.
-      prepared.source.append(open).append("#.").append(close).append(open).append("/.").append(
-          close);
+      prepared.append(open).append("#.").append(close).append(open).append("/.").append(close);
     }
     done = standalone ? std::min(right + 1, source.size()) : end;
   }
-  prepared.source += source.substr(done);
+  prepared += source.substr(done);
   return prepared;
 }
 
@@ -378,30 +405,26 @@ size_t count_instances(const Input& input, const std::string& service, bool nest
 }
 
 // A file that silently lacks a value is worse than an old one.
-Status check_keys(const TemplateDeclaration& declared, const Input& input, const Names& names,
-                  const Prepared& prepared) {
+Status check_keys(const TemplateDeclaration& declared, const Input& input, const Names& names) {
   if (input.keys.size() < declared.min_keys) {
     return not_found("min-keys is " + std::to_string(declared.min_keys) +
                      ", but the number of keys is " + std::to_string(input.keys.size()));
   }
   const std::string prefixes = declared.keys.empty() ? "any prefix: the template declares no keys"
                                                      : join_with(declared.keys, " or ");
-  const auto is_tested = [&](const auto& each) { return prepared.sections.contains(each.first); };
-  if (const auto key = std::ranges::find_if_not(names.missing(), is_tested);
-      key != names.missing().end()) {
-    const auto& [name, directory] = *key;
+  const auto missing = names.first_missing();
+  if (!missing) return {};
+  const auto& [name, directory] = *missing;
+  if (name.starts_with("key.")) {
     return not_found("{{" + name + "}} names no key " +
                      (directory.empty() ? "" : "in " + directory + ' ') + "below " + prefixes +
                      "; create the key, or give it a default with {{^" + name + "}}");
   }
-  const std::set<std::string> lists = names.key_lists();
-  const auto may_be_empty = [&](const auto& name) { return prepared.inverted.contains(name); };
-  if (declared.keys.empty() || !input.keys.empty() || lists.empty() ||
-      std::ranges::any_of(lists, may_be_empty)) {
-    return {};
-  }
-  return not_found("there is no key below " + prefixes +
-                   "; correct \"keys\", or allow that with a section {{^" + *lists.begin() + "}}");
+  if (declared.keys.empty()) return {};
+  const std::string what =
+      input.keys.empty() ? "there is no key" : "{{#" + name + "}} finds nothing";
+  return not_found(what + " below " + prefixes +
+                   "; correct \"keys\", or allow that with a section {{^" + name + "}}");
 }
 
 void check_services(const TemplateDeclaration& declared, const Input& input, const Names& names,
@@ -430,8 +453,7 @@ Result<Rendering> render(const std::string& source, const Input& input,
                          const TemplateDeclaration& declared) {
   const mustache::mustache original(source);
   if (!original.is_valid()) return invalid_argument(with_line(original.error_message(), source));
-  const Prepared prepared = prepare(source);
-  mustache::mustache parsed(prepared.source);
+  mustache::mustache parsed(prepare(source));
   if (!parsed.is_valid()) return invalid_argument(parsed.error_message());
   Names names(input);
   parsed.set_custom_escape([&names](const std::string& value) {
@@ -443,7 +465,7 @@ Result<Rendering> render(const std::string& source, const Input& input,
   Rendering rendering{.text = parsed.render(names)};
   GATEHOUSE_RETURN_IF_ERROR(names.status());
   if (input.is_sample) return rendering;
-  GATEHOUSE_RETURN_IF_ERROR(check_keys(declared, input, names, prepared));
+  GATEHOUSE_RETURN_IF_ERROR(check_keys(declared, input, names));
   check_services(declared, input, names, rendering);
   return rendering;
 }

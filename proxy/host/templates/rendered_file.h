@@ -36,6 +36,7 @@ class RenderedFile {
     const Metrics& metrics;
     log::Logger logger;
     std::function<void(const std::string& destination, const Status&)> on_pass;  // may be empty
+    bool reloads = true;  // otherwise they are left pending for the next process
   };
 
   // Both roll back a text that was installed but not accepted. `context` outlives it.

@@ -262,7 +262,6 @@ TEST_F(LocalServicesTest, WaitForTheHostsAddress) {
 
 TEST_F(LocalServicesTest, OfHostsWithTheSameShortNameAreBothServed) {
   listen(1);
-  listen(2);
   Declaration fra = service("db", 1);
   fra.owner = "web1.fra";
   Declaration ams = fra;
@@ -274,9 +273,9 @@ TEST_F(LocalServicesTest, OfHostsWithTheSameShortNameAreBothServed) {
   other.declare({ams});
   sim_.run_until_idle();
   start();  // a restarted proxy takes over its own record
-  fra.port = 2;
+  fra.weight = 2;
   declare({fra});
-  EXPECT_THAT(cluster_.keys()[kDbKey], HasSubstr(R"(:2","owner":"web1.fra")"));
+  EXPECT_THAT(cluster_.keys()[kDbKey], HasSubstr(R"("weight":2,)"));
   EXPECT_THAT(cluster_.keys()[std::string(kDbKey) + "-ams"], HasSubstr("web1.ams"));
   other.declare({ams}, {{"web1.db", ""}});
   sim_.advance(60'000);

@@ -13,6 +13,19 @@ namespace {
 
 namespace fs = std::filesystem;
 
+TEST(DefaultDataDirectory, DiffersForProxiesThatCanRunTogether) {
+  const auto name = [](const std::vector<std::string>& texts) {
+    std::vector<net::Address> addresses;
+    addresses.reserve(texts.size());
+    for (const std::string& text : texts) addresses.push_back(*net::parse_address(text));
+    return fs::path(default_data_directory(addresses)).filename().string();
+  };
+  EXPECT_EQ(name({"127.0.0.1:1"}), "1");
+  EXPECT_EQ(name({"unix:///run/a", "0.0.0.0:1"}), "1");
+  EXPECT_EQ(name({"127.0.0.2:1"}), "127.0.0.2:1");
+  EXPECT_NE(name({"unix:///run/a"}), name({"unix:///run/b"}));
+}
+
 class FormerDataDirectory : public ::testing::Test {
  protected:
   FormerDataDirectory() {
@@ -43,9 +56,10 @@ TEST_F(FormerDataDirectory, IsMovedOnceAndStaysReachable) {
   }
 }
 
-TEST_F(FormerDataDirectory, StaysSharedByProxiesThatSharedIt) {
+TEST_F(FormerDataDirectory, IsCopiedForASecondProxy) {
   ASSERT_TRUE(adopt("state/1").ok());
   ASSERT_TRUE(adopt("state/2").ok());
+  fs::remove(root_ / "state/1/drained");
   EXPECT_TRUE(has_drain("state/2"));
 }
 

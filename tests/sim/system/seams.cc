@@ -172,8 +172,10 @@ Status env::notify_supervisor(std::string_view) { return Status(); }
 
 void upgrade::Upgrader::open() {}
 
-void agent::Store::open(DeclaredFiles::OnChange on_change, std::function<void(ServiceChange)>) {
+void agent::Store::open(DeclaredFiles::OnChange on_change,
+                        std::function<void(ServiceChange)> on_service) {
   on_change_ = on_change;
+  on_service_ = std::move(on_service);
   system_sim::ProxyHost::follow_declarations(executor_, std::move(on_change));
 }
 

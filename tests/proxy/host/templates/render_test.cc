@@ -90,7 +90,7 @@ TEST(Render, MistakesAreNamed) {
 }
 
 TEST(Render, NeedsEveryKeyThatItDoesNotTestFor) {
-  const Input some{.keys = {{"/pw", "x"}}};
+  const Input some{.keys = {{"/pw", "x"}, {"/e", ""}, {"/d/k", "v"}}};
   const Input none;
   struct Case {
     const char* source;
@@ -105,6 +105,14 @@ TEST(Render, NeedsEveryKeyThatItDoesNotTestFor) {
            Case{"{{#dirs}}{{name}}{{/dirs}}", none, "there is no key below /c;"},
            Case{"a{{#keys}}{{name}}{{/keys}}{{^keys}}{{/keys}}", none, "a"},
            Case{"a", none, "a"},
+           Case{"{{key.e}}{{^key.e}}auto{{/key.e}}{{#key.e}}set{{/key.e}}", some, "auto"},
+           Case{"[{{key.e}}]", some, "[]"},
+           Case{"{{#key.n}}{{/key.n}}{{key.n}}", some, "{{key.n}} names no key below /c;"},
+           Case{"{{^key.n}}{{/key.n}}{{#dirs}}{{key.n}}{{/dirs}}", some,
+                "{{key.n}} names no key in /d/ below /c;"},
+           Case{"{{#dirs.typo}}{{/dirs.typo}}", some, "{{#dirs.typo}} finds nothing below /c;"},
+           Case{"{{#dirs}}{{name}}{{# dirs }}x{{/ dirs }}{{/dirs}}", some, "d"},
+           Case{"{{=< >=}}<^key.n><#key.pw><.></key.pw></key.n>", some, "x"},
        }) {
     const Result<Rendering> file = render(c.source, c.input, {.keys = {"/c"}});
     const std::string message = file.status().message();
