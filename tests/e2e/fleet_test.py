@@ -47,7 +47,7 @@ class Names(FleetCase):
         self.admin('put /skydns/local/cluster/web/debian {"host":"127.0.0.2","port":80}')
         record = {"host_name": "debian", "retention": 3600, "group": "g", "instances": {"local/cluster/web/debian": {"address": "127.0.0.3:80"}}}
         self.admin(f"put /skydns-hosts/known/g:debian@1 {json.dumps(record, separators=(',', ':'))}")
-        self.host([], "--services-group=g")
+        self.host([], "--services-group=g", "--services-track-lost-hosts")
         wait_for(lambda: "127.0.0.3:80" in self.admin("get --prefix /skydns-hosts/lost/"), "the loss to be recorded")
 
     def test_a_host_with_a_new_address_keeps_its_name(self):
@@ -84,7 +84,8 @@ class Names(FleetCase):
 class Fleet(FleetCase):
     def test_hosts_are_listed_discovered_and_forgotten(self):
         port = cluster.free_port()
-        one, *others = (self.host(services, "--services-group=g", f"--services-address=127.0.0.{n}", f"--metrics-addr=http://127.0.0.{n}:{port}")
+        one, *others = (self.host(services, "--services-group=g", "--services-track-lost-hosts", f"--services-address=127.0.0.{n}",
+                                  f"--metrics-addr=http://127.0.0.{n}:{port}")
                         for n, services in enumerate(([], [], unchecked("web", instance="a"), unchecked("web", instance="b"), []), 1))
         wait_for(lambda: list(self.hosts().values()) == ["healthy"] * 5, "five hosts")
         self.assertRegex(self.service(one, "hosts")[1], rf"{HOST}, 127.0.0.3, g, \d+\.\d+\.\d+, healthy, web.cluster.local\n")
@@ -113,7 +114,7 @@ class Fleet(FleetCase):
     def test_a_lost_host_without_services_has_a_series(self):
         record = {"host_name": "gone", "retention": 3600, "group": "g", "instances": {}}
         self.admin(f"put /skydns-hosts/known/g:gone@1 {json.dumps(record, separators=(',', ':'))}")
-        proxy = self.host([], "--services-group=g")
+        proxy = self.host([], "--services-group=g", "--services-track-lost-hosts")
         wait_for(lambda: b'gatehouse_proxy_host_lost_instances{lost_host="gone"} 0' in request(proxy, "GET", "/proxy/metrics").data, "the series")
 
     def test_targets_and_counts_for_prometheus(self):
@@ -140,11 +141,11 @@ class Fleet(FleetCase):
         wait_for(self.hosts, "the host")
         self.assertIn(f"the certificate of group web on {HOST} (127.0.0.1) expires in", cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1])
 
-    def test_the_certificate_of_another_proxy_does_not_fail_doctor(self):
+    def test_the_certificate_of_another_proxy_fails_doctor(self):
         proxy = self.proxy_with_tls(f"--data-dir={self.scratch()}")
         self.service(proxy, "add", "web", "--check=none")
         wait_for(self.hosts, "the host")
-        self.assertRegex(cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1], "note +certificates +the certificate of the proxy on")
+        self.assertRegex(cluster.try_ctl(self.member, "doctor", program=GATEHOUSECTL)[1], "problem +certificates +the certificate of the proxy on")
 
     def test_a_failing_service_is_removed_unless_it_is_drained(self):
         proxy = self.host([], "--services-address=127.0.0.1")

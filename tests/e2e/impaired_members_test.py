@@ -141,7 +141,7 @@ class Impaired:
         wait_for(lambda: watch.receive() == SERVING, "SERVING", PATIENCE_S)
         for member in self.etcd.members[:2]:
             member.kill()
-        self.assertEqual(cluster.http_get(proxy.port, "/readyz")[0], 503)
+        self.assertEqual(cluster.http_get(proxy.port, "/readyz", PATIENCE_S)[0], 503)
         self.assertEqual(check(b""), NOT_SERVING)
         self.assertEqual(watch.receive(), NOT_SERVING)
 

@@ -33,11 +33,11 @@ class Seen:
 
 
 class WatchFaults(AuthCase):
-    def deploy(self, size: int) -> None:
+    def deploy(self, size: int, *flags: str) -> None:
         """`relays` lead to a member, a forwarding proxy and a mirroring proxy."""
         self.random = random.Random(seeds.announce())
-        self.etcd = self.users("--enable-v2", "--watch-progress-notify-interval=100ms", size=size, enabled=False).etcd
-        self.proxies = [self.proxy(self.etcd.endpoints, "--enable-v2", "--drain-timeout=200ms", flag)
+        self.etcd = self.users("--enable-v2", "--watch-progress-notify-interval=100ms", *flags, size=size, enabled=False).etcd
+        self.proxies = [self.proxy(self.etcd.endpoints, "--enable-v2", "--drain-timeout=200ms", flag, *flags)
                         for flag in ("--mirror-by-use=false", f"--mirror={PREFIX[:-1]}")]
         self.wait_for_mirror(self.proxies[1], '"serving"')
         self.relays = [self.enterContext(Relay(server.endpoint)) for server in (self.etcd.members[0], *self.proxies)]

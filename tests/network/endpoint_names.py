@@ -8,6 +8,7 @@ import itertools
 import json
 import math
 import re
+import signal
 import sys
 import threading
 import time
@@ -55,6 +56,15 @@ def on_new_connections(proxy, request):
     except grpc.RpcError:
         return False
     return True
+
+
+def accepts_other_cluster(proxy, uses_it):
+    """A proxy stays with its cluster until it gets SIGHUP."""
+    def told():
+        proxy.process.send_signal(signal.SIGHUP)
+        return eventually(uses_it, 2)
+
+    return eventually(told, 30)
 
 
 def serves(proxy):
@@ -127,7 +137,7 @@ def least_connected_member(site, proxy):
 
 
 def name_moves_while_the_old_cluster_runs(site):
-    """The proxy may change clusters at any time, but all its threads must change together."""
+    """All of the proxy's threads must change clusters together."""
     new = start_other_cluster(site, running=3)
     yield "the cluster forms", site.start() and new.all_write(), True
     old_id, new_id = (site.client(each.leader()).range("k").cluster_id for each in (site, new))
@@ -140,7 +150,7 @@ def name_moves_while_the_old_cluster_runs(site):
         eventually(lambda: workload.all_answered_by(new_id), 3 * EXPOSURE_S)
         for member in site.members:
             member.kill()
-        moved = eventually(lambda: workload.all_answered_by(new_id), 30)
+        moved = accepts_other_cluster(proxy, lambda: workload.all_answered_by(new_id))
     yield "without the old cluster, the new one answers on every connection", moved, True
     changed = min((request.ended for request in workload.requests if request.cluster_id == new_id), default=math.inf)
     late = sum(request.cluster_id == old_id and request.began > changed for request in workload.requests)
@@ -202,7 +212,7 @@ def name_moves_to_a_cluster_with_a_member_down(site):
     point_name_at(site, new.hosts)
     for member in site.members:
         member.kill()
-    yield "the proxy reads the new data", eventually(lambda: reads("forwarded", b"new", False), 30), True
+    yield "the proxy reads the new data", accepts_other_cluster(proxy, lambda: reads("forwarded", b"new", False)), True
     for kind, serializable in (("serializable", True), ("linearizable", False)):
         current = eventually(lambda serializable=serializable: reads("mirrored", b"new", serializable), EXPOSURE_S)
         yield f"so does a {kind} read of a key that it had cached", current, True

@@ -129,12 +129,13 @@ def name_moves_to_another_cluster_while_dns_is_slow(site):
     site.lan.serve_names({name: [old.address]})
     for member, value in zip(site.members, ("old", "new"), strict=True):
         site.client(member).put("cluster", value)
-    proxy = site.client(site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
-                                    "--advertise-client-url=", f"--data-dir={client.directory}/proxy", f"--endpoints={name}:2379"))
+    server = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
+                         "--advertise-client-url=", f"--data-dir={client.directory}/proxy", f"--endpoints={name}:2379")
+    proxy = site.client(server)
 
     def reads(expected):
         with contextlib.suppress(grpc.RpcError):
-            return proxy.value("cluster") == expected
+            return proxy.value("cluster", timeout_s=2) == expected
         return False
 
     yield "the proxy reads from the old address", eventually(lambda: reads(b"old")), True
@@ -142,7 +143,11 @@ def name_moves_to_another_cluster_while_dns_is_slow(site):
     site.lan.serve_names({name: [new.address]})
     site.members[0].kill()
     site.members[0].spawn()
-    yield "after a reconnection it reads from the new one", eventually(lambda: reads(b"new"), 30), True
+    if site.product.name == "etcd":  # its proxy needs no signal, and would not survive one
+        moved = eventually(lambda: reads(b"new"), 30)
+    else:
+        moved = endpoint_names.accepts_other_cluster(server, lambda: reads(b"new"))
+    yield "after a reconnection it reads from the new one", moved, True
 
 
 def dns_outage(site):

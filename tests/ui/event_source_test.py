@@ -42,7 +42,7 @@ class EventSource(WatchFaults):
         chromium = self.enterContext(sync_playwright()).chromium.launch(
             executable_path=CHROMIUM, args=["--no-sandbox"] if os.geteuid() == 0 else [])
         self.addCleanup(chromium.close)
-        self.deploy(size=1)
+        self.deploy(1, "--cors=*")
         self.page = chromium.new_page()
         self.page.goto(f"http://{self.etcd.endpoints[0]}/version")  # the relays are other origins
         self.urls = [f"http://{relay.endpoint}/v3/watch?key={PREFIX}&prefix&encoding=text" for relay in self.relays]
