@@ -88,6 +88,7 @@ std::string describe_revisions(RevisionSpan span) {
 struct ChangeSummary {
   uint64_t changes = 0;
   RevisionSpan span = {};
+  int64_t last_changed = 0;  // the revision of the last change
   std::string source;        // see repeated_flags()
   std::vector<Undo> totals;  // empty if the index is incomplete
   std::vector<Undo> directories;
@@ -150,6 +151,20 @@ void print_undo(Invocation& in, const ChangeSummary& summary, const Undo& undo, 
     note("Keeps later writes to " + name_keys(undo.skipped, kNamedSkipped));
 }
 
+// The list cannot tell which changes were wanted, so the command undoes as little as possible.
+void print_last_undo(Invocation& in, const ChangeSummary& summary) {
+  const int64_t last = summary.last_changed;
+  const Undo undo{.selected = {.revisions = {last, last}},
+                  .target = in.words[0],
+                  .is_prefix = true,
+                  .base = last};
+  in.out.line();
+  in.out.line(count_of(summary.changes, "change") + " " + describe_revisions(summary.span) +
+              ". This previews undoing revision " + std::to_string(last) + ":");
+  in.out.line("    " + undo_command(in, undo, summary.source));
+  in.out.line("To undo more, lower --to-revision. To find a bulk change, use changes --summary.");
+}
+
 void print_change_summary(Invocation& in, const ChangeSummary& summary) {
   if (summary.changes == 0) {
     in.out.line("No changes " + describe_revisions(summary.span) + "." +
@@ -158,7 +173,7 @@ void print_change_summary(Invocation& in, const ChangeSummary& summary) {
                      : " For all keys that start with this one, add --prefix."));
     return;
   }
-  if (!in.flags.boolean("summary")) in.out.line();
+  if (!in.flags.boolean("summary")) return print_last_undo(in, summary);
   const auto print_section = [&](const char* heading, const std::vector<Undo>& undos) {
     if (undos.empty()) return;
     print_summary_note(in.out, heading);
@@ -225,10 +240,14 @@ Exit run_changes(Invocation& in) {
   BurstFinder bursts;
   ChangeIndex index;
   uint64_t changes = 0;
+  int64_t last_changed = 0;
   const TakeChange take = [&](const KeyChange& change) {
     ++changes;
-    bursts.add(change);
-    index.add(change);
+    last_changed = change.revision();
+    if (json || !lists) {
+      bursts.add(change);
+      index.add(change);
+    }
     if (lists) (json ? print_change_json : print_change)(in.out, change);
     return std::ferror(stdout) == 0 ? Status() : unavailable("the list is incomplete");
   };
@@ -241,7 +260,8 @@ Exit run_changes(Invocation& in) {
     return failed(span.status(), std::ferror(stdout) == 0 ? kExitError : kExitInputOutput);
   if (!index.complete())
     warn_user("there are too many changes for totals; use --since-revision or a longer prefix");
-  ChangeSummary summary{changes, *span, repeated_flags(in, generation), index.totals()};
+  ChangeSummary summary{changes, *span, last_changed, repeated_flags(in, generation),
+                        index.totals()};
   for (const Undo& total : summary.totals) {
     for (Undo& part : index.directories(total)) summary.directories.push_back(std::move(part));
   }
@@ -259,11 +279,12 @@ Command changes_command() {
       .summary = "Lists past changes of a key or prefix",
       .details =
           "Lists the changes that the cluster has not compacted, or those in a backup, oldest "
-          "first. A summary shows the totals, their largest parts, and the rollback command that "
-          "undoes each. "
+          "first, and the rollback command that previews undoing the last revision. "
           "This command only reads.",
       .flags = {{"prefix", FlagKind::kBool, "", "list the changes of all keys with this prefix"},
-                {"summary", FlagKind::kBool, "", "print only the summary"},
+                {"summary", FlagKind::kBool, "",
+                 "instead of the list, print the totals, their largest parts, and the rollback "
+                 "command that undoes each"},
                 {"since-revision", FlagKind::kInt, "",
                  "first revision to list (default: the oldest)"},
                 {"to-revision", FlagKind::kInt, "", "last revision to list (default: the latest)"},

@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import json
+import re
 import shutil
 
 from tests.e2e import backup_support, support
@@ -44,7 +45,9 @@ class Changes(backup_support.Case):
         text = self.changes(server)
         self.assertNotIn("\x1b", text)
         self.assertIn(f"2,026 changes in revisions 2 to {last}.", text)
-        self.assertIn(f"1,012 keys deleted at revision {deleted}\n", text)
+        self.assertEqual(re.findall(r"rollback .* --if-unchanged-since \d+", text),
+                         [f"rollback app/ --prefix --to-revision {last - 2} --if-unchanged-since {last - 1}"])
+        self.assertIn(f"1,012 keys deleted at revision {deleted}\n", self.changes(server, "--summary"))
         self.assertIn("No changes", self.ctl(server, "changes", "app/"))
         (summary,) = self.listed(server, "--summary", "--since-revision", deleted, "--to-revision", deleted)
         self.assertEqual(put(server, "other"), last + 1)
@@ -117,7 +120,7 @@ class Changes(backup_support.Case):
         self.ctl(member, "del", "app/a")
         put(member, "app/order")
         self.ctl(member, "del", "app/b")
-        self.assertIn("2 keys deleted in revisions 3 to 5; the command also reverts other changes", self.changes(member))
+        self.assertIn("2 keys deleted in revisions 3 to 5; the command also reverts other changes", self.changes(member, "--summary"))
         put(member, "app/b", "later")
         preview = self.ctl(member, "rollback", "app/", "--prefix", "--to-revision=2", "--if-unchanged-since=5")
         self.assertRegex(preview, r'(?s)skip    "app/b".*Would change 2 keys')
