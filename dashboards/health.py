@@ -49,7 +49,8 @@ def as_remote(ids: str) -> str:
 
 
 def firing(jobs: str, severity: str) -> str:
-    return f'ALERTS{jobs[:-1]},alertstate="firing",severity="{severity}"}}'
+    """If there is no job to select, Grafana's "All" matches the alerts that have none."""
+    return f'ALERTS{jobs[:-1]},job!="",alertname=~"(Gatehouse|etcd).+",alertstate="firing",severity="{severity}"}}'
 
 
 def memory_pressure(jobs: str) -> State:

@@ -8,7 +8,7 @@ import unittest
 from tests.dashboards import grafana, support
 
 CERTIFICATE, CRL = (f'gatehouse_tls_expiry_timestamp_seconds kind="{kind}"' for kind in ("certificate", "crl"))
-CRITICAL, WARNING = (f'ALERTS alertname="A",alertstate="firing",severity="{each}"' for each in ("critical", "warning"))
+CRITICAL, WARNING = (f'ALERTS alertname="GatehouseTest",alertstate="firing",severity="{each}"' for each in ("critical", "warning"))
 CORRUPT = 'etcd_debugging_server_alarms server_id="1",alarm_type="CORRUPT"'
 ELSEWHERE = 'gatehouse_proxy_service_cluster_instances service="failing"'
 # One target that is both a healthy member and a healthy proxy. A key is a metric, optionally followed by labels.
@@ -150,6 +150,13 @@ class States(unittest.TestCase):
         query = grafana.expand(grafana.panels("proxy")["Mirror lag"]["targets"][0]["expr"], {"job": "j", "instance": ".*"})
         self.check([series("j", f'{metric} instance="other"', 5000), series("j", metric, 10)],
                    [{"expr": f"sum({query})", "eval_time": "3m", "exp_samples": [{"value": 0}]}])
+
+    def test_alerts_of_other_programs(self) -> None:
+        """Grafana expands an All without values to ()."""
+        query = grafana.expand(grafana.TILES["Firing alerts"]["targets"][0]["expr"], {"job": "etcd", "proxy_job": "()"})
+        alerts = [{"series": f'ALERTS{{{labels},alertstate="firing",severity="critical"}}', "values": "1+0x3"}
+                  for labels in ('alertname="DiskFull"', 'alertname="etcdOfSomebodyElse"', 'alertname="DiskFull",job="etcd"')]
+        self.check(alerts, [{"expr": query, "eval_time": "3m", "exp_samples": []}])
 
     def test_rare_scrapes(self) -> None:
         query = grafana.expand(grafana.TILES[SET_UP]["targets"][0]["expr"], {"job": "etcd-.*", "proxy_job": "none"})
