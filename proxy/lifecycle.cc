@@ -1,6 +1,8 @@
 #include "proxy/lifecycle.h"
 
 #include <algorithm>
+#include <iomanip>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -52,6 +54,7 @@ Status Lifecycle::prepare(const std::function<Status()>& listen) {
   if (!predecessor) return Status();
   const Result<std::string> duties = predecessor->take_over();
   if (duties.ok()) inherited_duties_ = *duties;
+  adopt_logins(predecessor->logins());
   return duties.status();
 }
 
@@ -96,6 +99,26 @@ std::set<std::string> Lifecycle::lacking() {
     }
   });
   return items;
+}
+
+std::string Lifecycle::logins() {
+  std::ostringstream text;
+  for (const auto& route : parts_.routes) {
+    for (const auto& [token, user] : route->usage.logins.all()) {
+      text << std::quoted(route->name) << std::quoted(token) << std::quoted(user);
+    }
+  }
+  return text.str();
+}
+
+void Lifecycle::adopt_logins(const std::string& text) {
+  std::istringstream words(text);
+  for (std::string name, token, user;
+       words >> std::quoted(name) >> std::quoted(token) >> std::quoted(user);) {
+    for (const auto& route : parts_.routes) {
+      if (route->name == name) route->usage.logins.add(token, user);
+    }
+  }
 }
 
 std::string Lifecycle::suspend_duties() {

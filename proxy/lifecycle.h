@@ -60,11 +60,13 @@ class Lifecycle final : private upgrade::Upgrader::Host {
 
   // upgrade::Upgrader::Host
   std::set<std::string> lacking() override;
+  std::string logins() override;
   std::string suspend_duties() override;
   void resume_duties(const std::string& state) override;
   void on_replaced(pid_t successor) override;
   void on_successor_crashed() override { drain(0); }
 
+  void adopt_logins(const std::string& text);
   void await_dns();
   void begin_duties(const std::string& state);
   void declare(agent::Declared all);

@@ -78,6 +78,7 @@ Node::Node(loop::EventLoop& main_loop, const Options& options, env::FileSystem& 
       inheritance_(inheritance),
       process_(logger, max_body_bytes(options)) {
   process_.sockets = &inheritance.sockets;
+  process_.local_clients = std::make_shared<usage::LocalClients>(inheritance.sockets);
   process_.has_predecessor = inheritance.predecessor.has_value();
 }
 

@@ -19,6 +19,7 @@
 #include "proxy/host/declarations/store.h"
 #include "proxy/host/templates/failing_files.h"
 #include "proxy/limits/client_limits.h"
+#include "proxy/usage/local_clients.h"
 
 namespace gatehouse::agent {
 class Agent;
@@ -43,6 +44,7 @@ struct Process {
   web::BrowserRules browsers;
   rpc::HealthService health;
   loop::ListeningSockets* sockets = nullptr;
+  std::shared_ptr<usage::LocalClients> local_clients;  // also held by background work
   bool has_predecessor = false;  // started by an upgrade
   std::atomic<bool> shutting_down{false};
 };

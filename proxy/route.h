@@ -87,7 +87,7 @@ struct Shared {
   upstream::EndpointTable endpoints;
   const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest",
                                          options.idle_method_metrics};
-  usage::RouteUsage usage;
+  usage::RouteUsage usage{process.local_clients};
   mirror::Mirrors mirrors;
   // Null where mirrors leave nothing on disk; else with a thread that may wait for it.
   std::unique_ptr<loop::LoopThreads> disk_thread;

@@ -20,6 +20,7 @@ struct PeerInfo {
   std::string alpn;                     // "h2", "http/1.1" or "" when none was agreed on
   bool certificate_verified = false;    // the peer proved a certificate that our CA file accepts
   std::string certificate_common_name;  // of that certificate
+  std::string process;                  // "PID:UID" of the peer of a Unix socket
 
   // The address without port and brackets; "" for Unix sockets, where no two peers can be told apart.
   std::string_view ip() const;

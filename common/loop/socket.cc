@@ -74,6 +74,11 @@ Result<std::unique_ptr<Socket>> Socket::adopt(EventLoop& loop, UniqueFd fd) {
   if (storage.ss_family == AF_UNIX) {
     check_uv(uv_pipe_init(uv_loop_of(loop), &handle->pipe, 0), "uv_pipe_init");
     result = uv_pipe_open(&handle->pipe, fd.get());
+    ucred owner{};
+    bytes = sizeof(owner);
+    if (getsockopt(fd.get(), SOL_SOCKET, SO_PEERCRED, &owner, &bytes) == 0) {
+      peer.process = std::to_string(owner.pid) + ':' + std::to_string(owner.uid);
+    }
   } else {
     check_uv(uv_tcp_init(uv_loop_of(loop), &handle->tcp), "uv_tcp_init");
     result = uv_tcp_open(&handle->tcp, fd.get());

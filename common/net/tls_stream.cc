@@ -15,6 +15,7 @@ TlsStream::TlsStream(env::Executor& executor, std::unique_ptr<env::ByteStream> l
       received_(std::move(received)),
       timer_(executor, [this] { on_timer(); }) {
   peer_.address = lower_->peer().address;
+  peer_.process = lower_->peer().process;
   peer_.tls = true;
 }
 

@@ -3,9 +3,11 @@
 #include <cstdio>
 #include <functional>
 
+#include "common/base/check.h"
 #include "ctl/cli/invocation.h"
 #include "ctl/cli/progress.h"
 #include "ctl/commands/diagnostics.h"
+#include "etcd/usage/live_scan.h"
 #include "etcd/usage/report.h"
 
 namespace gatehouse::ctl {
@@ -68,7 +70,8 @@ void print_held(Output& out, const gatehousepb::TopResponse& response) {
     const uint64_t tenths = row.longest_wait_ms() / 100;
     cells.push_back({std::to_string(row.calls()),
                      std::to_string(tenths / 10) + '.' + std::to_string(tenths % 10) + " s",
-                     row.kind(), row.client()});
+                     row.kind(),
+                     row.client() + (row.program().empty() ? "" : "  " + row.program())});
   }
   out.line();
   out.line("Held in this proxy's queue, now:");
@@ -101,7 +104,7 @@ void print_usage(Output& out, const gatehousepb::DiskUsageResponse& response) {
   std::vector<UsageCells> cells;
   const auto add = [&](const gatehousepb::DiskUsageRow& row, const std::string& name) {
     cells.push_back({std::to_string(row.keys()), humanize_bytes(row.live_bytes()),
-                     humanize_bytes(row.history_bytes()), name});
+                     response.live_only() ? "-" : humanize_bytes(row.history_bytes()), name});
   };
   for (const gatehousepb::DiskUsageRow& row : response.rows()) {
     add(row, out.hex ? hex_escapes(row.prefix()) : usage::printable(row.prefix()));
@@ -109,6 +112,26 @@ void print_usage(Output& out, const gatehousepb::DiskUsageResponse& response) {
   if (response.has_other()) add(response.other(), std::string(usage::kOtherRow));
   add(response.total(), "total at revision " + std::to_string(response.revision()));
   print_usage_table(out, {"KEYS", "LIVE", "HISTORY", "PREFIX"}, cells);
+}
+
+// What etcd does instead of the method.
+Status ask_etcd(Client&, const gatehousepb::TopRequest&, gatehousepb::TopResponse&) {
+  return invalid_argument(
+      "top is not supported by etcd; set --endpoints to a Gatehouse proxy or member");
+}
+
+Status ask_etcd(Client& client, const gatehousepb::DiskUsageRequest& request,
+                gatehousepb::DiskUsageResponse& response) {
+  usage::LiveScan scan(request);
+  while (!scan.done()) {
+    etcdserverpb::RangeRequest range;
+    CHECK(range.ParseFromString(scan.pager().request()));
+    etcdserverpb::RangeResponse page;
+    const Status outcome = client.call(rpc::kRange, range, &page);
+    GATEHOUSE_RETURN_IF_ERROR(scan.take(outcome, page.SerializeAsString()));
+  }
+  response = scan.response();
+  return {};
 }
 
 template <typename Request, typename Response>
@@ -123,13 +146,11 @@ Exit report_usage(Invocation& in, const Method<Request, Response>& method, Reque
   Response response;
   Status status = [&] {
     const Waiting waiting("collecting");
-    return in.client().call(method, request, &response, wait);
+    Status outcome = in.client().call(method, request, &response, wait);
+    if (outcome.code() != StatusCode::kUnimplemented) return outcome;
+    return ask_etcd(in.client(), request, response);
   }();
   const std::string command(in.path.back()->name);
-  if (status.code() == StatusCode::kUnimplemented) {
-    return {kExitError,
-            command + " is not supported by etcd; set --endpoints to a Gatehouse member"};
-  }
   if (status.code() == StatusCode::kPermissionDenied || is_stale_token(status.message())) {
     return {kExitError, status.message() + " (" + command + " needs a --user with the root role)"};
   }

@@ -19,17 +19,22 @@ std::string some_of(const std::set<std::string>& names) {
   return text;
 }
 
-// As in the alert GatehouseServiceDown. A service that is only drained is down on purpose.
-std::set<std::string> services_down(const etcd::ServiceListing::Instances& instances) {
+// The services without a healthy instance. As in the alert GatehouseServiceDown, one that is only
+// drained is not down.
+struct Unserved {
+  explicit Unserved(const etcd::ServiceListing::Instances& instances) {
+    for (const auto& [id, instance] : instances) {
+      (instance.state == "drained" ? drained : down).insert(id.service);
+    }
+    for (const std::string& service : down) drained.erase(service);
+    for (const auto& [id, instance] : instances) {
+      if (instance.state == "healthy") down.erase(id.service);
+    }
+  }
+
   std::set<std::string> down;
-  for (const auto& [id, instance] : instances) {
-    if (instance.state != "drained") down.insert(id.service);
-  }
-  for (const auto& [id, instance] : instances) {
-    if (instance.state == "healthy") down.erase(id.service);
-  }
-  return down;
-}
+  std::set<std::string> drained;
+};
 
 }  // namespace
 
@@ -43,9 +48,16 @@ void check_services(Client& client, std::vector<Finding>& findings) {
                         "check their proxies and their route to the members; if a host is gone for "
                         "good, run gatehousectl service forget HOST"});
   }
-  if (const std::set<std::string> services = services_down(instances); !services.empty()) {
-    findings.push_back({Verdict::kNote, "services", "no registered instance: " + some_of(services),
+  const Unserved unserved(instances);
+  if (!unserved.down.empty()) {
+    findings.push_back({Verdict::kNote, "services",
+                        "no registered instance: " + some_of(unserved.down),
                         "run gatehousectl service list --cluster"});
+  }
+  if (!unserved.drained.empty()) {
+    findings.push_back({Verdict::kNote, "services",
+                        "every instance is drained: " + some_of(unserved.drained),
+                        "if clients still need it, run gatehousectl service resume on its hosts"});
   }
 }
 

@@ -84,6 +84,9 @@ rpc::CallOptions options_as_caller(const http::ServerStream& stream) {
   if (credentials.kind == Credentials::Kind::kToken) {
     options.metadata.emplace_back("token", credentials.value);
   }
+  if (stream.request().headers.get("grpc-metadata-x-gatehouse-page")) {
+    options.metadata.emplace_back(kFromPage, "1");
+  }
   // Without a token, a member would take the caller for the user of the certificate.
   const bool hide_certificate =
       stream.peer().certificate_verified &&

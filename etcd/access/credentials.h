@@ -49,6 +49,9 @@ Credentials credentials_of(const http::RequestHead& head, const env::PeerInfo& p
 // Empty if it has neither.
 std::string authorization_of(const http::ServerStream& stream);
 
+// Marks the requests of the web page, which a proxy leaves out of its cache's figures.
+inline constexpr std::string_view kFromPage = "x-gatehouse-page";
+
 // Options for a call with the token or the certificate of the request. A password makes the call
 // anonymous: HttpCaller exchanges it for a token. Valid while the stream is.
 rpc::CallOptions options_as_caller(const http::ServerStream& stream);

@@ -12,7 +12,8 @@ inline constexpr std::string_view kGatewayProtocol = "gateway";  // never negoti
 
 // The client's address, without its certificate.
 inline env::PeerInfo peer_for(const env::PeerInfo& client) {
-  return {.address = client.address, .alpn = std::string(kGatewayProtocol)};
+  return {
+      .address = client.address, .alpn = std::string(kGatewayProtocol), .process = client.process};
 }
 
 inline bool is_rest(const env::PeerInfo& peer) { return peer.alpn.starts_with(kGatewayProtocol); }

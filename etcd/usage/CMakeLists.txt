@@ -1,7 +1,7 @@
 # Reports and their JSON form, which gatehousectl shares with the servers.
 gatehouse_library(etcd_usage_report COLD
-  SOURCES names.cc report.cc traffic_table.cc
-  DEPS common_base proto_usage
+  SOURCES disk_groups.cc names.cc report.cc traffic_table.cc
+  DEPS common_base etcd_client proto_usage
   PRIVATE_DEPS common_codec)
 
 gatehouse_library(etcd_usage

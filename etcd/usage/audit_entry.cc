@@ -17,6 +17,11 @@ std::string audit_line(const AuditEntry& entry) {
       .field("time",
              codec::format_rfc3339<std::chrono::microseconds>(std::chrono::system_clock::now()))
       .field("address", printable(entry.address));
+  if (const std::optional<LocalClient>& client = entry.local_client) {
+    optional("program", client->program);
+    if (client->pid != 0) json.field("pid", client->pid);
+    optional("local_user", client->user);
+  }
   optional("forwarded_for", entry.forwarded_for);
   optional("purpose", entry.purpose);
   optional("certificate", entry.certificate);

@@ -6,12 +6,15 @@
 #include <string>
 #include <string_view>
 
+#include "etcd/usage/local_client.h"
 #include "etcd/usage/request_summary.h"
 
 namespace gatehouse::usage {
 
 struct AuditEntry {
   std::string address;
+  std::string connection;  // by which to look up `local_client`; not logged
+  std::optional<LocalClient> local_client;
   std::string forwarded_for;
   std::string purpose;
   std::string certificate;

@@ -19,6 +19,11 @@ constexpr size_t kMaxForwardedBytes = 64;
 // Enough for the header of a response and the number that follows it.
 constexpr size_t kOutcomeBytes = 128;
 
+std::string_view own_purpose(const rpc::Metadata& metadata) {
+  if (rpc::find(metadata, kForwardedFor)) return {};
+  return rpc::find(metadata, kPurpose).value_or("").substr(0, kMaxForwardedBytes);
+}
+
 bool is_refusal(const Status& status) {
   if (status.ok()) return false;
   return status.code() == StatusCode::kPermissionDenied ||
@@ -102,7 +107,16 @@ CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::
       rpc::find(metadata, kForwardedFor).value_or("").substr(0, kMaxForwardedBytes);
   const HostAndPort origin = split_address(forwarded.empty() ? peer.address : forwarded);
   client_.append(origin.host);
-  if (!forwarded.empty()) client_.append(" via ").append(split_address(peer.address).host);
+  const std::string_view purpose = forwarded.empty() ? own_purpose(metadata) : "";
+  const std::string_view connection =
+      recorder.options().find_local_client ? local_connection(peer) : "";
+  if (!forwarded.empty()) {
+    client_.append(" via ").append(split_address(peer.address).host);
+  } else if (!purpose.empty()) {
+    client_.append(" (a proxy's own calls)");
+  } else if (!connection.empty()) {
+    client_.append({&kConnectionMark, 1}).append(connection);
+  }
   pending_.port = origin.port;
   user_.append(recorder.user_of(metadata, peer));
   if (method.shape == MethodInfo::Shape::kWatch) watches_ = std::make_unique<Watches>(*this);
@@ -114,9 +128,8 @@ CallRecord::CallRecord(Recorder& recorder, const MethodInfo& method, const rpc::
   entry_ = std::make_unique<AuditEntry>();
   entry_->address = peer.address;
   entry_->forwarded_for = forwarded;
-  if (!rpc::find(metadata, kForwardedFor)) {
-    entry_->purpose = rpc::find(metadata, kPurpose).value_or("").substr(0, kMaxForwardedBytes);
-  }
+  entry_->purpose = purpose;
+  entry_->connection = connection;
   if (peer.certificate_verified) entry_->certificate = peer.certificate_common_name;
   entry_->route = recorder.options().route;
   entry_->method = method.name;
@@ -273,6 +286,9 @@ void CallRecord::audit(const Status& status) {
   entry_->user = status.code() == StatusCode::kUnauthenticated ? kUnknownUser : user_.view();
   entry_->result = status_code_name(status.code());
   entry_->error = status.message();
+  if (!entry_->connection.empty() && !entry_->local_client) {
+    entry_->local_client = recorder_.options().find_local_client(entry_->connection);
+  }
   recorder_.options().audit->write(audit_line(*entry_));
 }
 

@@ -12,20 +12,25 @@ namespace gatehouse::usage {
 
 inline constexpr std::string_view kForwardedFor = "x-gatehouse-for";
 // Marks a request that the proxy makes for itself, perhaps with a client's credentials. It only
-// labels the line in the audit log, and does not count beside kForwardedFor.
+// labels the call in the audit log and in reports, and does not count beside kForwardedFor.
 inline constexpr std::string_view kPurpose = "x-gatehouse-purpose";
+// Its values. The first two are what the cache costs the members.
+inline constexpr std::string_view kForMirror = "mirror";
+inline constexpr std::string_view kForPermission = "permission check";
+inline constexpr std::string_view kForProxy = "proxy";
 
 // The path of a socket may hold bytes that a header cannot.
 inline std::string_view client_name(std::string_view address) {
   return address.starts_with("unix") || address.starts_with('@') ? "unix" : address;
 }
 
-// A copy of the client's metadata with its address, in place of any that it claimed.
+// A copy of the client's metadata with its address, in place of any that it claimed, and without a
+// purpose.
 inline rpc::Metadata forwarded_metadata(const rpc::Metadata& metadata, std::string_view address) {
   rpc::Metadata onward;
   onward.reserve(metadata.size() + 1);
   for (const auto& entry : metadata) {
-    if (entry.first != kForwardedFor) onward.push_back(entry);
+    if (entry.first != kForwardedFor && entry.first != kPurpose) onward.push_back(entry);
   }
   onward.emplace_back(kForwardedFor, client_name(address));
   return onward;

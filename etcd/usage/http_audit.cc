@@ -92,7 +92,13 @@ class AuditedStream final : public web::StreamDecorator {
     } else if (recorder_ != nullptr) {
       entry.user = recorder_->user_of(etcd::options_as_caller(client_).metadata, peer());
     }
-    if (recorder_ != nullptr) entry.route = recorder_->options().route;
+    if (recorder_ != nullptr) {
+      const Recorder::Options& options = recorder_->options();
+      entry.route = options.route;
+      if (options.find_local_client) {
+        entry.local_client = options.find_local_client(local_connection(peer()));
+      }
+    }
     entry.method.append(request().method).append(" ").append(web::path_of(request()));
     entry.result = result;
     entry.error = error;

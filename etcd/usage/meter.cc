@@ -9,6 +9,20 @@
 #include "etcd/usage/report.h"
 
 namespace gatehouse::usage {
+namespace {
+
+// The port is dropped from `counts` if the name says more.
+std::string name_client(std::string_view counted, const FindLocalClient& find, Counts& counts) {
+  const size_t mark = counted.find(kConnectionMark);
+  if (mark == std::string_view::npos) return std::string(counted);
+  const std::string_view host = counted.substr(0, mark);
+  const std::optional<LocalClient> client = find(counted.substr(mark + 1));
+  if (!client) return std::string(host);
+  if (client->pid != 0) counts.port_requests = 0;
+  return describe(*client, host);
+}
+
+}  // namespace
 
 static_assert((Meter::kPeriods - 1) * Meter::kPeriodMs == kMaxWindowSeconds * 1000);
 
@@ -42,15 +56,12 @@ void Meter::Shard::remove_watch(const TrafficNames& names) {
   }
 }
 
-void Meter::Shard::add_to(TrafficSum& sum, uint64_t first_period) const {
-  constexpr TrafficNames kEmptyNames = {"(internal)", "(anonymous)", "(no key)"};
+void Meter::Shard::add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_period) const {
   // The event loop waits for the lock, so it is held only to copy one period.
   std::array<std::vector<std::pair<std::string, Counts>>, 3> copies;
   const auto add_copies = [&] {
     for (size_t i = 0; i < copies.size(); ++i) {
-      for (const auto& [name, counts] : copies[i]) {
-        sum.tables[i][printable(name.empty() ? kEmptyNames[i] : name)].add(counts);
-      }
+      for (const auto& [name, counts] : copies[i]) sums[i][name].add(counts);
       copies[i].clear();
     }
   };
@@ -79,15 +90,25 @@ Meter::Shard& Meter::add_shard(uint64_t now_ms) {
   return shards_.emplace_back(now_ms);
 }
 
-gatehousepb::Traffic Meter::report(uint64_t now_ms, const gatehousepb::TopRequest& request) const {
+gatehousepb::Traffic Meter::report(uint64_t now_ms, const gatehousepb::TopRequest& request,
+                                   const FindLocalClient& find) const {
   const uint64_t first_period =
       (now_ms - std::min(now_ms, request.window_seconds() * 1000)) / kPeriodMs;
   TrafficSum sum;
-  const MutexLock lock(mutex_);
+  std::array<NameMap<Counts>, 3> counted;
+  MutexLock lock(mutex_);
   for (const Shard& shard : shards_) {
-    shard.add_to(sum, first_period);
+    shard.add_to(counted, first_period);
     const uint64_t from_ms = std::clamp(shard.started_ms_, first_period * kPeriodMs, now_ms);
     sum.window_ms = std::max(sum.window_ms, now_ms - from_ms);
+  }
+  lock.unlock();
+  constexpr TrafficNames kEmptyNames = {"(internal)", "(anonymous)", "(no key)"};
+  for (size_t i = 0; i < counted.size(); ++i) {
+    for (auto& [key, counts] : counted[i]) {
+      const std::string name = i == 0 ? name_client(key, find, counts) : key;
+      sum.tables[i][printable(name.empty() ? kEmptyNames[i] : name)].add(counts);
+    }
   }
   return sum.top(request);
 }

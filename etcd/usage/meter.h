@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "common/base/mutex.h"
+#include "etcd/usage/local_client.h"
 #include "etcd/usage/traffic_table.h"
 
 namespace gatehousepb {
@@ -21,8 +22,6 @@ class Traffic;
 }  // namespace gatehousepb
 
 namespace gatehouse::usage {
-
-struct TrafficSum;
 
 // Client, user and key prefix. Each may be empty.
 using TrafficNames = std::array<std::string_view, 3>;
@@ -48,10 +47,12 @@ class Meter {
 
     struct Period {
       uint64_t number = 0;
-      std::array<TrafficTable, 3> tables;
+      std::array<TrafficTable, 3> tables{TrafficTable(/*of_clients=*/true), TrafficTable(),
+                                         TrafficTable()};
     };
 
-    void add_to(TrafficSum& sum, uint64_t first_period) const;
+    // By the names as they were counted.
+    void add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_period) const;
 
     const uint64_t started_ms_;
     mutable Mutex mutex_;
@@ -63,8 +64,10 @@ class Meter {
   Shard& add_shard(uint64_t now_ms);
 
   // `request` is normalized. The window is extended to the start of a period. With full tables this
-  // takes milliseconds per shard, so call it in the background.
-  gatehousepb::Traffic report(uint64_t now_ms, const gatehousepb::TopRequest& request) const;
+  // takes milliseconds per shard, so call it in the background. `find` is needed if connections have
+  // been counted, and is called once for each.
+  gatehousepb::Traffic report(uint64_t now_ms, const gatehousepb::TopRequest& request,
+                              const FindLocalClient& find = nullptr) const;
 
  private:
   mutable Mutex mutex_;

@@ -10,6 +10,9 @@
 namespace gatehouse::usage {
 
 inline constexpr std::string_view kOtherRow = "(other)";
+// A local client is counted as its host, this character and its connection, so that a report can
+// look up its program. No header can contain the character.
+inline constexpr char kConnectionMark = '\n';
 // Longer names are truncated, which bounds the size of a table.
 inline constexpr size_t kMaxNameBytes = 128;
 

@@ -38,6 +38,8 @@ class Recorder {
     AuditLog* audit = nullptr;
     TokenUsers* logins = nullptr;  // receives successful logins
     std::string route;
+    // For the audit log. If it is set, local clients are also counted by connection.
+    FindLocalClient find_local_client;
   };
 
   // The meter and what the options point to outlive it. It outlives the calls that it records.

@@ -81,6 +81,7 @@ void add_held(HeldRow& sum, const HeldRow& row) {
 
 void write_row(codec::JsonWriter& json, const HeldRow& row) {
   json.begin_object().field("client", row.client()).field("kind", row.kind());
+  if (!row.program().empty()) json.field("program", row.program());
   json.field("calls", row.calls()).field("longest_wait_ms", row.longest_wait_ms()).end_object();
 }
 
@@ -211,6 +212,7 @@ std::string to_json(const gatehousepb::TopResponse& response) {
 std::string to_json(const gatehousepb::DiskUsageResponse& response) {
   codec::JsonWriter json;
   json.begin_object().field("revision", response.revision());
+  if (response.live_only()) json.field("live_only", true);
   write_row(json.key("total"), "total", response.total());
   json.key("rows").begin_array();
   for (const auto& row : response.rows()) write_row(json, printable(row.prefix()), row);

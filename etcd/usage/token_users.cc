@@ -45,6 +45,17 @@ void RecentTokens::add(std::string_view token, std::string user) {
   young_.insert_or_assign(std::string(token), std::move(user));
 }
 
+std::vector<std::pair<std::string, std::string>> RecentTokens::all() const {
+  std::vector<std::pair<std::string, std::string>> pairs(old_.begin(), old_.end());
+  pairs.insert(pairs.end(), young_.begin(), young_.end());
+  return pairs;
+}
+
+std::vector<std::pair<std::string, std::string>> TokenUsers::all() {
+  const MutexLock lock(mutex_);
+  return logins_.all();
+}
+
 void TokenUsers::add(std::string_view token, std::string_view user) {
   if (web_token_user(token)) return;
   const MutexLock lock(mutex_);

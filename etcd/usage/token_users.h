@@ -8,6 +8,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "common/base/mutex.h"
 #include "etcd/usage/names.h"
@@ -23,6 +25,8 @@ class RecentTokens {
   // Null if unknown. Valid until the next call.
   const std::string* find(std::string_view token);
   void add(std::string_view token, std::string user);
+  // The less recently used first.
+  std::vector<std::pair<std::string, std::string>> all() const;
 
  private:
   static constexpr size_t kMaxTokenBytes = 2048;
@@ -36,6 +40,8 @@ class TokenUsers {
  public:
   void add(std::string_view token, std::string_view user);
   std::optional<std::string> find(std::string_view token);
+  // The arguments of add() that reproduce it.
+  std::vector<std::pair<std::string, std::string>> all();
 
  private:
   static constexpr size_t kMaxLogins = 10'000;

@@ -47,12 +47,15 @@ void TrafficTable::evict_small_rows() {
                    [](auto a, auto b) { return a->second.requests > b->second.requests; });
   std::nth_element(by_bytes, evicted, order.end(),
                    [](auto a, auto b) { return a->second.bytes() > b->second.bytes(); });
-  Counts other;
+  NameMap<Counts> wider;
   for (auto row = evicted; row != order.end(); ++row) {
-    other.add((*row)->second);
+    const std::string_view name = (*row)->first;
+    const size_t mark = of_clients_ ? name.find(kConnectionMark) : name.npos;
+    const bool to_host = mark != name.npos && wider.size() < kMaxRows / 4;
+    find_or_add(wider, to_host ? name.substr(0, mark) : kOtherRow).second.add((*row)->second);
     rows_.erase(*row);
   }
-  find_or_add(rows_, kOtherRow).second.add(other);
+  for (const auto& [name, counts] : wider) find_or_add(rows_, name).second.add(counts);
 }
 
 }  // namespace gatehouse::usage

@@ -2,6 +2,7 @@
 //
 // A full table keeps the rows with the most requests and those with the most bytes, and moves the
 // rest into one row named kOtherRow. A name is therefore never overcounted, and the sum is exact.
+// In a table of clients, the row of a connection moves into that of its host instead.
 //
 // Not thread-safe.
 #pragma once
@@ -32,7 +33,7 @@ class TrafficTable {
  public:
   static constexpr size_t kMaxRows = 512;
 
-  TrafficTable() = default;
+  explicit TrafficTable(bool of_clients = false) : of_clients_(of_clients) {}
   TrafficTable(const TrafficTable&) = delete;
   TrafficTable& operator=(const TrafficTable&) = delete;
 
@@ -43,6 +44,7 @@ class TrafficTable {
  private:
   void evict_small_rows();
 
+  const bool of_clients_;
   NameMap<Counts> rows_;
   NameMap<Counts>::value_type* last_ = nullptr;  // usually the next one too
 };

@@ -4,12 +4,11 @@
 #include <functional>
 
 #include "common/base/result.h"
+#include "etcd/usage/disk_groups.h"
 #include "member/mvcc/store.h"
 #include "proto/usage.pb.h"
 
 namespace gatehouse::usage {
-
-inline constexpr size_t kMaxDiskGroups = 65'536;
 
 // Reads every revision, so call it in the background. `request` is normalized. Canceled once
 // `wanted` returns false.

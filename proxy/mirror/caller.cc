@@ -16,7 +16,7 @@ bool is_denial(const Status& status) {
 
 void Caller::sign(rpc::CallOptions& options) const {
   options.metadata.insert(options.metadata.end(), credentials.begin(), credentials.end());
-  options.metadata.emplace_back(usage::kPurpose, "mirror");
+  options.metadata.emplace_back(usage::kPurpose, usage::kForMirror);
 }
 
 std::unique_ptr<rpc::ClientCall> Caller::call(upstream::Upstream& upstream, std::string_view path,

@@ -22,6 +22,10 @@ struct Metrics {
         miss(answered.with({"miss"})),
         joined(answered.with({"joined"})),
         bypass(answered.with({"bypass"})),
+        served_bytes(
+            registry.counter("gatehouse_proxy_cache_served_bytes_total",
+                             "Bytes of the responses and events that clients received from "
+                             "a mirror or from an identical request.")),
         probes(registry.counter(
             "gatehouse_proxy_revision_probes_total",
             "Revision probes and proofs sent to members, one per batch of linearizable reads.")),
@@ -97,6 +101,7 @@ struct Metrics {
   metrics::Family<metrics::Counter> answered;
   metrics::Counter hit, stale_wait, miss, joined, bypass;
   std::vector<metrics::Counter> forwarded;  // by Forwarded
+  metrics::Counter served_bytes;
   metrics::Counter probes;
   metrics::Counter proofs;
   metrics::Counter lost_events;

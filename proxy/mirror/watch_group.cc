@@ -104,6 +104,7 @@ void WatchGroup::want_step() {
 
 // Each step keeps a whole tree alive.
 void WatchGroup::release_pass() {
+  metrics_.served_bytes.add(sent_bytes_);
   if (sent_bytes_ > 0) mirror_.count_saved(std::exchange(sent_bytes_, 0));
   steps_.clear();
   frames_.clear();

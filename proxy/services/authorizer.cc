@@ -147,7 +147,7 @@ void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror
   PermissionQuestion& question = *waiter.question_;
   question.credentials = credentials_of(metadata);
   question.metadata = mirror::credentials_in(metadata);
-  question.metadata.emplace_back(usage::kPurpose, "permission check");
+  question.metadata.emplace_back(usage::kPurpose, usage::kForPermission);
   question.metadata.emplace_back(etcd::kAskGrantKey, "true");
   question.key = range.key;
   question.end = range.end;

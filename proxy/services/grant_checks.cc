@@ -21,7 +21,7 @@ void GrantChecks::ask(const mirror::Caller& caller, const etcd::AccessGrant& gra
   rpc::CallOptions options;
   options.deadline_ms = upstream_.executor().now_ms() + mirror::Reader::kPatienceMs;
   options.metadata = caller.credentials;
-  options.metadata.emplace_back(usage::kPurpose, "permission check");
+  options.metadata.emplace_back(usage::kPurpose, usage::kForPermission);
   options.metadata.emplace_back(etcd::kAskGrantKey, encoded);
   upstream::Target target(upstream_,
                           {.repeat = upstream::Repeat::kUntilAnswered, .own = caller.own});

@@ -82,6 +82,7 @@ class RangeStream final : public RangeHandler {
 
   void count_saved(std::string_view rows) {
     if (Mirror* const mirror = reader_.find(query_.range())) mirror->count_saved(rows.size());
+    count_served(rows.size());
   }
 
   void finish(const Status& status) {

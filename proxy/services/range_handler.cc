@@ -7,6 +7,7 @@
 
 #include "common/base/duration.h"
 #include "common/codec/proto_fields.h"
+#include "etcd/access/credentials.h"
 #include "etcd/fields.h"
 #include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
@@ -45,7 +46,8 @@ RangeHandler::RangeHandler(rpc::ServerCall& call, const ReadSources& sources)
       proofs_(sources.proofs),
       concurrent_reads_(sources.concurrent),
       permission_(has_credentials(call.metadata()) ? Permission::kUnchecked
-                                                   : Permission::kAnonymous) {}
+                                                   : Permission::kAnonymous),
+      counted_(!rpc::find(call.metadata(), etcd::kFromPage)) {}
 
 void RangeHandler::on_half_close() {
   if (!etcd::parse_range_request(request_, query_) || !mirror::answerable(query_) ||
@@ -95,11 +97,13 @@ void RangeHandler::answer_from(const mirror::Tree& tree, int64_t revision) {
     mirror::RangeCursor cursor(tree, query_, with_lease);
     if (cursor.size() > rpc::max_built_bytes()) {
       reader_.count_saved(*mirror_, cursor.size());
+      count_served(cursor.size());
       return stream({response, std::make_unique<MirrorSource>(std::move(cursor)), nullptr}, {});
     }
     cursor.read(SIZE_MAX, response);
   }
   reader_.count_saved(*mirror_, response.size());
+  count_served(response.size());
   // A list is given away rather than copied, if it fills the memory that would go with it.
   if (response.size() > kCopiedBytes && 2 * response.size() >= response.capacity()) {
     std::vector<std::string> whole(1);
@@ -114,12 +118,17 @@ void RangeHandler::answer_from(const mirror::Tree& tree, int64_t revision) {
 }
 
 void RangeHandler::ask_member(std::string_view request, bool bypass) {
-  const bool joined = misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address),
-                                  request, query_.serializable && !bounded_ && !linearized_, *this);
-  if (joined) ticket_.reset();  // identical reads need no mirror to share a call
+  joined_ = misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request,
+                        query_.serializable && !bounded_ && !linearized_, *this);
+  if (joined_) ticket_.reset();  // identical reads need no mirror to share a call
+  if (!counted_) return;
   const mirror::Metrics& metrics = reader_.metrics();
-  (joined ? metrics.joined : bypass ? metrics.bypass : metrics.miss).add();
+  (joined_ ? metrics.joined : bypass ? metrics.bypass : metrics.miss).add();
   metrics.cache_misses.add();
+}
+
+void RangeHandler::count_served(size_t bytes) {
+  if (counted_) reader_.metrics().served_bytes.add(bytes);
 }
 
 void RangeHandler::note_demand(size_t bytes) {
@@ -403,9 +412,9 @@ mirror::Demand::Use RangeHandler::use_of_a_mirror() const {
 
 void RangeHandler::forward(const mirror::Decision& decision) {
   const Forwarded reason = decision.reason;
-  reader_.metrics().forwarded[static_cast<size_t>(reason)].add();
+  if (counted_) reader_.metrics().forwarded[static_cast<size_t>(reason)].add();
   const bool supported = reason != Forwarded::kUnsupported;
-  if (supported) use_ = use_of_a_mirror();
+  if (supported && counted_) use_ = use_of_a_mirror();
   revocable_ = decision.revocable;
   linearized_ = decision.linearize || (bounded_ && !query_.serializable);
   const bool mirrored =
@@ -449,8 +458,10 @@ void RangeHandler::send_answer(const mirror::Tree& tree, int64_t revision) {
     metrics.probe_seconds.observe(static_cast<double>(reader_.executor().now_us() - started_us_) /
                                   1e6);
   }
-  (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
-  metrics.cache_hits.add();
+  if (counted_) {
+    (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
+    metrics.cache_hits.add();
+  }
   const uint64_t age_ms = query_.serializable
                               ? std::max(reader_.age_ms(*mirror_), permitted_age_ms_)
                               : std::min(reader_.age_ms(*mirror_), waited_ms());
@@ -507,6 +518,7 @@ void RangeHandler::begin_member_response(std::string_view response, size_t size)
   }
   ticket_.reset();
   note_demand(size);
+  if (joined_) count_served(size);
   if (mirror_ == nullptr || query_.serializable) return;
   // After a restore, the client's next serializable read must not return the former data.
   Mirror* const mirror = reader_.find(query_.range());  // it may have been replaced

@@ -47,6 +47,8 @@ class RangeHandler : public rpc::ServerHandler,
 
   // A member has accepted the forwarded read, and answered with `bytes`.
   void note_demand(size_t bytes);
+  // The client gets `bytes` that no member has sent for it.
+  void count_served(size_t bytes);
 
   rpc::ServerCall& call_;
   mirror::Reader& reader_;
@@ -121,6 +123,8 @@ class RangeHandler : public rpc::ServerHandler,
   ConcurrentReads& concurrent_reads_;
   std::optional<ConcurrentReads::Ticket> ticket_;  // of a linearizable read, until it is answered
   mirror::Permission permission_;
+  const bool counted_;   // in the metrics and as demand for a mirror
+  bool joined_ = false;  // it shares the call of another read
   PermittedAt permitted_;
   int64_t asked_at_ = 0;  // the mirror's revision when a member was asked for the permission
   uint64_t asked_ms_ = 0;

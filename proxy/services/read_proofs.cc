@@ -202,7 +202,7 @@ void ReadProofs::send(Batch& batch) {
   keys_in_flight_ += batch.keys;
   rpc::CallOptions options;
   options.metadata = lane.metadata;
-  options.metadata.emplace_back(usage::kPurpose, "permission check");
+  options.metadata.emplace_back(usage::kPurpose, usage::kForPermission);
   if (batch.client) options.metadata.emplace_back(usage::kForwardedFor, *batch.client);
   options.max_receive_bytes = kMaxResponseBytes;
   upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered});

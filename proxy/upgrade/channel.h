@@ -12,6 +12,7 @@
 //   start          ──>
 //                  <──  progress TEXT   any number: what it is waiting for
 //                  <──  ready           mirrors are loaded, all addresses are bound
+//   logins TEXT    ──>                  the users behind the clients' tokens, for the audit log
 //   commit STATE   ──>                  the old process has stopped maintaining the services
 //                  <──  serving PID     the old process stops accepting and drains
 //
@@ -38,6 +39,7 @@ inline constexpr std::string_view kLacks = "lacks";
 inline constexpr std::string_view kStart = "start";
 inline constexpr std::string_view kProgress = "progress";
 inline constexpr std::string_view kReady = "ready";
+inline constexpr std::string_view kLogins = "logins";
 inline constexpr std::string_view kCommit = "commit";
 inline constexpr std::string_view kServing = "serving";
 inline constexpr std::string_view kFailed = "failed";

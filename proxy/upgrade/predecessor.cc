@@ -42,6 +42,7 @@ Status Predecessor::catch_up(const std::function<std::set<std::string>()>& lacki
 Result<std::string> Predecessor::take_over() {
   channel_.send(kReady);
   while (const std::optional<Message> message = channel_.wait()) {
+    if (message->verb == kLogins) logins_ = message->text;
     if (message->verb == kCommit) return message->text;
   }
   return abandoned();

@@ -27,11 +27,14 @@ class Predecessor {
   Status catch_up(const std::function<std::set<std::string>()>& lacking);
   // Reports that this process is ready, and returns the state of the host's services.
   Result<std::string> take_over();
+  // After take_over().
+  const std::string& logins() const { return logins_; }
   void report_serving();
   void report_failure(std::string_view why) { channel_.send(kFailed, why); }
 
  private:
   Channel channel_;
+  std::string logins_;
 };
 
 // What a process is started with.

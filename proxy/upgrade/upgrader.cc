@@ -112,6 +112,7 @@ void Upgrader::on_message(const Message& message) {
     // Nobody renews the services' lease in this state, so it has to be short.
     constexpr uint64_t kTakeOverMs = 3000;
     deadline_ms_ = loop_.now_ms() + kTakeOverMs;
+    successor_->channel.send(kLogins, host_.logins());
     duties_ = host_.suspend_duties();
     successor_->channel.send(kCommit, duties_);
   } else if (message.verb == kServing && state_ == State::kCommitted) {

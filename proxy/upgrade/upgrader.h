@@ -31,6 +31,8 @@ class Upgrader {
    public:
     // What this process needs in order to serve fully but does not have, as noun phrases.
     virtual std::set<std::string> lacking() = 0;
+    // For Predecessor::logins().
+    virtual std::string logins() = 0;
     // Stops the work that only one process may do, and returns its state.
     virtual std::string suspend_duties() = 0;
     virtual void resume_duties(const std::string& state) = 0;

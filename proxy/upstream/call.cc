@@ -80,7 +80,11 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
   urgent_ = for_leader_ || (!kind.stream && options_.max_silence_ms == 0);
   options_.cancels_promptly = rpc_ != nullptr && rpc_->waits;
   const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
-  if (!exempt && rpc::find(options_.metadata, usage::kForwardedFor)) turn_ = Turn::kAwaitsRequest;
+  const bool for_client = rpc::find(options_.metadata, usage::kForwardedFor).has_value();
+  const auto purpose = rpc::find(options_.metadata, usage::kPurpose);
+  for_cache_ = purpose == usage::kForMirror || purpose == usage::kForPermission;
+  if (!for_client && !purpose) options_.metadata.emplace_back(usage::kPurpose, usage::kForProxy);
+  if (!exempt && for_client) turn_ = Turn::kAwaitsRequest;
   kind_.unlimited = turn_ == Turn::kTaken;
   if (!hold()) dispatch();
 }
@@ -210,6 +214,7 @@ void Call::start_attempt(Endpoint& endpoint) {
     options_.deadline_ms = std::exchange(sender_, nullptr)->before_first_attempt();
   endpoint_ = &endpoint;
   endpoint_->on_call_started(*this);
+  if (for_cache_) upstream_.metrics_.cache_calls.add();
   if (!kind_.stream || unanswered_ > 0) upstream_.lag_monitor_.schedule_round();
   started_us_ = upstream_.executor().now_us();
   // The member may have been restarted on other data, and the call would arrive before the probe.
@@ -311,6 +316,7 @@ void Call::on_request_known() {
 
 void Call::on_response_bytes(size_t bytes, bool more) {
   response_bytes_ += bytes;
+  if (for_cache_) upstream_.metrics_.cache_bytes.add(bytes);
   if (!more || !entered()) return;
   upstream_.queue_.on_progress(*this);
   pause_began_us_ = upstream_.executor().now_us();

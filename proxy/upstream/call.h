@@ -167,8 +167,9 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
     kTaken,  // or the call is exempt
   };
   Turn turn_ = Turn::kTaken;
-  bool urgent_ = false;  // it uses the endpoint's bypass if there is one
-  bool waited_ = false;  // for its turn
+  bool urgent_ = false;     // it uses the endpoint's bypass if there is one
+  bool waited_ = false;     // for its turn
+  bool for_cache_ = false;  // it loads, feeds or confirms a mirror
   size_t response_bytes_ = 0;
   bool on_bypass_ = false;       // of the attempt
   uint64_t pause_began_us_ = 0;  // while the client has not asked for more of the response

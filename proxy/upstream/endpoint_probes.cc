@@ -94,6 +94,7 @@ void Endpoint::send_probe(uint64_t waited_ms) {
   // Waiting for another loop's result counts toward the timeout, so all loops give up together.
   call.deadline_ms = probed_ms_ + timeout_ms - std::min(waited_ms, timeout_ms / 2);
   if (options_.account != nullptr && !foreign_) options_.account->sign(call);
+  call.metadata.emplace_back(usage::kPurpose, usage::kForProxy);
   rpc::CallTarget& target = connection_.has_unverified() ? connection_.unverified()
                                                          : connection_.target({.urgent = true});
   watch_for_crowding();

@@ -33,6 +33,12 @@ Metrics::Metrics(metrics::Registry& registry)
       requests_refused(registry.counter(
           "gatehouse_proxy_upstream_requests_refused_total",
           "Calls rejected because every member had reached --max-requests-per-member.")),
+      cache_calls(registry.counter(
+          "gatehouse_proxy_cache_upstream_requests_total",
+          "Calls to members that load, feed or confirm a mirror, or check a reader's permission.")),
+      cache_bytes(
+          registry.counter("gatehouse_proxy_cache_upstream_bytes_total",
+                           "Bytes of the responses and events that members sent to the cache.")),
       queue_wait(registry.histogram(
           "gatehouse_proxy_queue_wait_seconds",
           "Time that a call waited for its turn. Calls that were sent at once are not counted.",

@@ -23,6 +23,8 @@ struct Metrics {
   metrics::Counter retries;
   metrics::Counter retries_refused;   // by the retry budget
   metrics::Counter requests_refused;  // no member had room
+  metrics::Counter cache_calls;
+  metrics::Counter cache_bytes;
   std::array<metrics::UpDownCounter, queue::kKindCount> queued_calls;
   metrics::Histogram queue_wait;  // seconds
 };

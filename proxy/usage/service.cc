@@ -1,6 +1,9 @@
 #include "proxy/usage/service.h"
 
+#include <chrono>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -9,6 +12,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
 #include "etcd/usage/forwarded.h"
+#include "etcd/usage/live_scan.h"
 #include "etcd/usage/report.h"
 #include "proto/autopilot_service.pb.h"
 
@@ -20,10 +24,12 @@ constexpr std::string_view kRootProbePath = client::kUserList.path;
 
 // A loop that hangs must not hold up the report.
 constexpr uint64_t kLoopPatienceMs = 1000;
+constexpr std::chrono::seconds kLongestSearch{1};
 
 struct ServiceParts {
   upstream::Upstream& members;
   std::shared_ptr<const Meter> meter;
+  std::shared_ptr<LocalClients> local_clients;
   env::BackgroundPool& background;
   std::string key_namespace;
   std::shared_ptr<const HeldClients::Loop> held;
@@ -48,11 +54,19 @@ class ForwardedCall : public rpc::ServerHandler {
   void on_cancel(const Status&) final { onward_.reset(); }
 
  protected:
-  void forward(std::string_view path, std::string_view message, rpc::UnaryDone done) {
-    rpc::CallOptions options;
+  void forward(std::string_view path, std::string_view message, rpc::UnaryDone done,
+               rpc::CallOptions options = {}) {
     options.metadata = forwarded_metadata(call_.metadata(), call_.peer().address);
     options.deadline_ms = call_.deadline_ms();
     onward_ = rpc::call_unary(members_, path, options, message, std::move(done));
+  }
+
+  // For members that do not have the method, and so have not checked the caller.
+  void check_root(std::function<void()> then) {
+    forward(kRootProbePath, "",
+            [this, then = std::move(then)](const rpc::CallResult& result, std::string_view) {
+              result.status.ok() ? then() : call_.finish(result.status);
+            });
   }
 
   // False if the call has failed.
@@ -84,33 +98,16 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
   void on_half_close() override {
     forward(kTopPath, request_.SerializeAsString(),
             [this](const rpc::CallResult& result, std::string_view bytes) {
-              if (result.status.code() == StatusCode::kUnimplemented) return check_root();
+              if (result.status.code() == StatusCode::kUnimplemented) {
+                return check_root([this] { ask_for_held_clients(); });
+              }
               if (!read_response(result, bytes, response_)) return;
               if (!parts_.key_namespace.empty()) response_.Clear();
-              add_own_traffic();
+              ask_for_held_clients();
             });
   }
 
  private:
-  void check_root() {
-    forward(kRootProbePath, "", [this](const rpc::CallResult& result, std::string_view) {
-      result.status.ok() ? add_own_traffic() : call_.finish(result.status);
-    });
-  }
-
-  void add_own_traffic() {
-    const auto traffic = std::make_shared<gatehousepb::Traffic>();
-    parts_.background.run(
-        call_.executor(),
-        [traffic, meter = parts_.meter, request = request_, now_ms = call_.executor().now_ms()] {
-          *traffic = meter->report(now_ms, request);
-        },
-        lifetime_.guard([this, traffic] {
-          *response_.mutable_proxy() = std::move(*traffic);
-          ask_for_held_clients();
-        }));
-  }
-
   void ask_for_held_clients() {
     patience_.arm(kLoopPatienceMs);
     const auto take = [this](const std::vector<HeldClients::Row>& rows) {
@@ -123,20 +120,34 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
       }
       if (--silent_loops_ == 0) patience_.arm(0);
     };
-    silent_loops_ = parts_.held->ask_all(lifetime_.guard_on(call_.executor(), take));
+    silent_loops_ = parts_.held->ask_all(questions_.guard_on(call_.executor(), take));
   }
 
-  void finish_report() {
-    lifetime_.cancel();
+  void add_own_traffic() {
+    questions_.cancel();
     // In a chain of proxies, this replaces the clients of the next one.
     set_held(response_, held_, request_.limit());
-    respond(response_);
+    const auto report = std::make_shared<gatehousepb::TopResponse>(std::move(response_));
+    const auto complete = [report, meter = parts_.meter, clients = parts_.local_clients,
+                           request = request_, now_ms = call_.executor().now_ms()] {
+      ProcessSearch search(ProcessSearch::Clock::now() + kLongestSearch);
+      const auto find = [&](std::string_view address) { return clients->find(address, search); };
+      for (gatehousepb::HeldRow& row : *report->mutable_held()) {
+        if (const auto client = find(row.client())) {
+          row.set_program(printable(describe(*client, "unknown program")));
+        }
+      }
+      *report->mutable_proxy() = meter->report(now_ms, request, find);
+    };
+    parts_.background.run(call_.executor(), complete,
+                          lifetime_.guard([this, report] { respond(*report); }));
   }
 
   gatehousepb::TopResponse response_;
   std::vector<gatehousepb::HeldRow> held_;
   size_t silent_loops_ = 0;
-  env::Timer patience_{call_.executor(), [this] { finish_report(); }};
+  env::Timer patience_{call_.executor(), [this] { add_own_traffic(); }};
+  env::Lifetime questions_;  // to the loops
   env::Lifetime lifetime_;
 };
 
@@ -148,14 +159,36 @@ class ProxyDiskUsage final : public ForwardedCall<gatehousepb::DiskUsageRequest>
     request_.mutable_prefix()->insert(0, parts_.key_namespace);
     forward(kDiskUsagePath, request_.SerializeAsString(),
             [this](const rpc::CallResult& result, std::string_view bytes) {
-              gatehousepb::DiskUsageResponse response;
-              if (!read_response(result, bytes, response)) return;
-              for (gatehousepb::DiskUsageRow& row : *response.mutable_rows()) {
-                row.mutable_prefix()->erase(0, parts_.key_namespace.size());
+              if (result.status.code() == StatusCode::kUnimplemented) {
+                return check_root([this] { read_page(); });
               }
-              respond(response);
+              gatehousepb::DiskUsageResponse response;
+              if (read_response(result, bytes, response)) respond_within_namespace(response);
             });
   }
+
+ private:
+  void read_page() {
+    if (!scan_) scan_.emplace(request_);
+    const auto done = [this](const rpc::CallResult& result, std::string_view page) {
+      if (const Status status = scan_->take(result.status, page); !status.ok()) {
+        return call_.finish(status);
+      }
+      scan_->done() ? respond_within_namespace(scan_->response()) : read_page();
+    };
+    rpc::CallOptions options;
+    options.max_receive_bytes = scan_->pager().max_response_bytes();
+    forward(client::kRange.path, scan_->pager().request(), done, options);
+  }
+
+  void respond_within_namespace(gatehousepb::DiskUsageResponse response) {
+    for (gatehousepb::DiskUsageRow& row : *response.mutable_rows()) {
+      row.mutable_prefix()->erase(0, parts_.key_namespace.size());
+    }
+    respond(response);
+  }
+
+  std::optional<LiveScan> scan_;
 };
 
 class ProxyAutopilot final : public ForwardedCall<gatehousepb::AutopilotRequest> {
@@ -183,13 +216,18 @@ Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* 
     if (credentials.in_header()) return shared.logins.find(credentials.value);
     return peer.certificate_common_name;
   };
-  return {identify, audit, &shared.logins, std::move(route)};
+  return {identify, audit, &shared.logins, std::move(route),
+          std::bind_front(&LocalClients::find_quickly, shared.local_clients)};
 }
 
 void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,
                        env::BackgroundPool& background, const std::string& key_namespace) {
   const ServiceParts parts{
-      members, shared.meter, background, key_namespace,
+      members,
+      shared.meter,
+      shared.local_clients,
+      background,
+      key_namespace,
       std::make_shared<HeldClients::Loop>(shared.held, members.executor(), members.queue())};
   server.add({kService, "Top"},
              [parts](rpc::ServerCall& call) { return std::make_unique<ProxyTop>(call, parts); });

@@ -1,6 +1,7 @@
 // A proxy's side of proto/usage.proto and proto/autopilot_service.proto. It forwards all methods,
 // so that a member decides whether the caller is root, and adds its own traffic and the clients
-// that it holds to Top. With a namespace, nothing outside it is shown.
+// that it holds to Top. With a namespace, nothing outside it is shown. In front of etcd, it measures
+// DiskUsage itself.
 #pragma once
 
 #include <string>
@@ -10,11 +11,13 @@
 #include "proxy/identity/voucher.h"
 #include "proxy/upstream/upstream.h"
 #include "proxy/usage/held_clients.h"
+#include "proxy/usage/local_clients.h"
 
 namespace gatehouse::usage {
 
 // What the event loops share of one route.
 struct RouteUsage {
+  const std::shared_ptr<LocalClients> local_clients;
   const std::shared_ptr<Meter> meter = std::make_shared<Meter>();  // also held by background work
   const std::shared_ptr<HeldClients> held = std::make_shared<HeldClients>();
   TokenUsers logins;

@@ -28,7 +28,7 @@ INFORMATIONAL = {
     "auth_enabled", "tls_shared_ca", "tls_trust_checksum", "tls_trust_entries",  # configuration, which doctor reports
     "backup_snapshot_consecutive_failures",  # for doctor; the alert uses the counter of failures
     "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms
-    "proxy_kept_instances", "proxy_service_lost_instances",  # repeat proxy_host_lost_instances
+    "proxy_kept_instances", "proxy_service_kept_instances", "proxy_service_lost_instances",  # repeat proxy_host_lost_instances
     "proxy_queue_waiting_calls",  # any burst raises it; only a lasting backlog has an alert
     "proxy_service_cluster_instances",  # only suppresses GatehouseServiceDown
 }

@@ -62,6 +62,7 @@ class KeepIfLost(TroubleCase):
         link.cut()
         wait_for(lambda: self.assertEqual(self.addresses(), 1) or self.total(reader, "kept_instances") == 2, "the expiry")
         self.assertEqual(self.addresses("db"), 0)
+        self.assertEqual(self.total(reader, "service_kept_instances"), 2)
         self.assertIn("kept by the hosts", self.listed("?state=lost")["a_web"]["reason"])
         self.assertEqual([each["name"] for each in self.fetch(reader.port, "/debug/kept")[1]["items"]],
                          ["a.api.cluster.local", "a.web.cluster.local"])

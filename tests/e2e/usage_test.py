@@ -90,7 +90,7 @@ class Top(UsageCase):
             proxy = self.proxy(users.etcd.endpoints)
             self.client(proxy.endpoint, users.login("root")).range("/private/key")
             ours = kind == cluster.OURS
-            for server, command in [(proxy, "top")] + [(proxy, "du"), (users.member, "top"), (users.member, "du")] * ours:
+            for server, command in [(proxy, "top"), (proxy, "du")] + [(users.member, "top"), (users.member, "du")] * ours:
                 with self.subTest(kind=kind, server=server.name, command=command):
                     for user in (None, "app"):
                         code, out, err = tool(server.endpoint, command, "--dial-timeout=15s", user=user)
@@ -101,7 +101,7 @@ class Top(UsageCase):
                     for headers in (basic("root"), users.login("root")):
                         self.assertIn("/private/", fetch(server.endpoint, f"/usage/{command}", headers)[1])
             if not ours:
-                self.assertIn("not supported by etcd", tool(proxy.endpoint, "du")[2])
+                self.assertIn("not supported by etcd", tool(users.member.endpoint, "top")[2])
 
 
 class HeldClients(UsageCase):
@@ -134,7 +134,7 @@ class HeldClients(UsageCase):
             return out
 
         top, local = map(as_printed, manual.blocks("overload.md", "Find the application"))
-        self.assertRegex(top, rf"CALLS +WAITED +KIND +CLIENT\n +\d+ +[1-9]\d*\.\d s +list  {client}\n\Z")
+        self.assertRegex(top, rf"CALLS +WAITED +KIND +CLIENT\n +\d+ +[1-9]\d*\.\d s +list  {client}  \S+ \(pid {os.getpid()}, user \S+\)\n\Z")
         self.assertIn(f'"client":"{client}","kind":"list"', local)
         self.assertIn(f"pid={os.getpid()},", local)
         self.assertNotIn("held", self.report(users.member, "top"))
@@ -194,6 +194,20 @@ class DiskUsage(UsageCase):
         users.as_root("kv/compaction", revision=revision, physical=True)
         users.restart()
         self.assertEqual(self.sizes(users.member, "/"), [("/a/", 2, 250, 0)])
+
+    def test_etcd_has_the_same_live_bytes(self):
+        reports = []
+        for kind in (cluster.OURS, cluster.ETCD_34):
+            users = self.users(kind=kind, enabled=False)
+            client = self.client(users.member.endpoint)
+            for number in range(1200):
+                client.put(f"/a/{number % 7}/{number}", "v" * (600_000 if 500 < number < 520 else number))
+            client.put(b"\xff", "")
+            proxy, confined = self.proxy(users.etcd.endpoints), self.proxy(users.etcd.endpoints, "--namespace=/a/")
+            reports.append([self.sizes(server, *words) for server in (users.member, proxy, confined)
+                            for words in ([], ["/a/", "--limit=3"], ["--depth=2"], ["/none"])])
+        self.assertEqual(*reports)
+        self.assertRegex(tool(proxy.endpoint, "du")[1], r"1200 +12 MB +-  /a/\n")
 
     def test_bad_parameters_are_named(self):
         member = self.users(enabled=False).member

@@ -111,7 +111,7 @@ ROWS = {
     "proxy/upstream": f"{REQUEST_PATH} e2e/balancing e2e/grpc_proxy_faults e2e/impaired_members e2e/wrong_cluster "
                       "e2e/goaway e2e/broken_responses e2e/upstreams e2e/as_direct e2e/killed_members e2e/frozen_members e2e/rolling "
                       "e2e/deadlines e2e/causes cluster/history_proxy",
-    "proxy/usage": "e2e/usage",
+    "proxy/usage": "e2e/usage e2e/local_clients",
 
     "ctl": TOOL,
     "ctl/cert": "e2e/cert_command e2e/setup",

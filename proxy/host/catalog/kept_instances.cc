@@ -9,6 +9,7 @@
 #include "etcd/client/requests.h"
 #include "etcd/errors.h"
 #include "etcd/services/live_record.h"
+#include "proxy/host/catalog/series.h"
 
 namespace gatehouse::catalog {
 namespace {
@@ -48,6 +49,9 @@ KeptContext::KeptContext(env::Executor& executor, rpc::CallTarget& members, net:
       count_(registry.gauge("gatehouse_proxy_kept_instances",
                             "Instances with an expired lease that this proxy keeps in DNS or "
                             "templates because their process responds.")),
+      by_service_(registry.gauge_family("gatehouse_proxy_service_kept_instances",
+                                        "Kept instances of each service that has any.",
+                                        {"service"})),
       probes_(executor, dialer) {}
 
 std::map<std::string_view, std::string_view> KeptContext::kept() const {
@@ -58,6 +62,16 @@ std::map<std::string_view, std::string_view> KeptContext::kept() const {
     }
   }
   return all;
+}
+
+void KeptContext::update_metrics() {
+  const auto all = kept();
+  count_.set(static_cast<double>(all.size()));
+  std::map<std::string, double> counts;
+  for (const auto& [key, address] : all) {
+    ++counts[etcd::InstanceId::of_record(key.substr(keys_.records().size()), "").service];
+  }
+  replace_series(by_service_, exported_, std::move(counts));
 }
 
 void KeptContext::describe(debug::Part& part) const {
@@ -76,7 +90,7 @@ KeptInstances::KeptInstances(KeptContext& host, IsLive is_live, std::function<vo
       searcher_(executor_, host.members_, kSearchTimeoutMs),
       reader_(executor_, host.members_, kMaxHoldMs),
       report_timer_(executor_, [this] {
-        host_.count_.set(static_cast<double>(host_.kept().size()));
+        host_.update_metrics();
         on_change_();
       }) {
   host_.readers_.push_back(this);
@@ -84,7 +98,7 @@ KeptInstances::KeptInstances(KeptContext& host, IsLive is_live, std::function<vo
 
 KeptInstances::~KeptInstances() {
   std::erase(host_.readers_, this);
-  host_.count_.set(static_cast<double>(host_.kept().size()));
+  host_.update_metrics();
 }
 
 // ---- the names in use

@@ -54,12 +54,15 @@ class KeptContext {
 
   // The addresses, by key.
   std::map<std::string_view, std::string_view> kept() const;
+  void update_metrics();
 
   env::Executor& executor_;
   rpc::CallTarget& members_;
   const etcd::ServiceKeys keys_;
   const log::Logger logger_;
   const metrics::Gauge count_;
+  const metrics::Family<metrics::Gauge> by_service_;
+  std::map<std::string, double> exported_;  // in by_service_
   PortProbes probes_;
   std::vector<const KeptInstances*> readers_;
 };

@@ -8,6 +8,7 @@
 #include "common/base/utf8.h"
 #include "etcd/client/requests.h"
 #include "etcd/services/lost_record.h"
+#include "proxy/host/catalog/series.h"
 #include "proxy/host/declarations/record.h"
 #include "proxy/host/registration/plan.h"
 
@@ -28,15 +29,6 @@ const etcdserverpb::RangeResponse& range_at(const TxnResponse& txn, int index) {
                                       : etcdserverpb::RangeResponse::default_instance();
 }
 
-void replace_series(const metrics::Family<metrics::Gauge>& family,
-                    std::map<std::string, double>& exported, std::map<std::string, double> counts) {
-  for (const auto& [label, count] : exported) {
-    if (!counts.contains(label)) family.remove({label});
-  }
-  for (const auto& [label, count] : counts) family.with({label}).set(count);
-  exported = std::move(counts);
-}
-
 }  // namespace
 
 LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options options,
@@ -55,7 +47,7 @@ LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options 
 LostHosts::~LostHosts() {
   hosts_.clear();
   export_metrics();
-  replace_series(metrics_.cluster_instances, remaining_, {});
+  catalog::replace_series(metrics_.cluster_instances, remaining_, {});
 }
 
 void LostHosts::poll(bool list) {
@@ -71,7 +63,7 @@ void LostHosts::poll(bool list) {
   caller_.call(client::kTxn, request, [this, list](const Status& status, const TxnResponse& txn) {
     const uint64_t longest_ms = kLongestPollInTtls * options_.ttl_ms;
     if (!status.ok()) {
-      replace_series(metrics_.cluster_instances, remaining_, {});
+      catalog::replace_series(metrics_.cluster_instances, remaining_, {});
       const bool outage = status.code() == StatusCode::kUnavailable ||
                           status.code() == StatusCode::kDeadlineExceeded;
       return timer_.arm(outage ? interval_ms_ : longest_ms);
@@ -249,7 +241,7 @@ void LostHosts::count_instances(std::set<std::string> services, Counts counts) {
     range.set_keys_only(true);
   }
   if (names.empty()) {
-    replace_series(metrics_.cluster_instances, remaining_, std::move(counts));
+    catalog::replace_series(metrics_.cluster_instances, remaining_, std::move(counts));
     return timer_.arm(interval_ms_);
   }
   caller_.call(client::kTxn, request, [=, this](const Status&, const TxnResponse& txn) {
@@ -282,8 +274,8 @@ void LostHosts::export_metrics() {
       ++by_host[host.record.host_name];
     }
   }
-  replace_series(metrics_.lost_by_host, by_host_, std::move(by_host));
-  replace_series(metrics_.lost_by_service, by_service_, std::move(by_service));
+  catalog::replace_series(metrics_.lost_by_host, by_host_, std::move(by_host));
+  catalog::replace_series(metrics_.lost_by_service, by_service_, std::move(by_service));
 }
 
 }  // namespace gatehouse::agent

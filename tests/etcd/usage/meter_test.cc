@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include <thread>
 
 #include "etcd/usage/report.h"
@@ -31,6 +32,27 @@ TEST(TrafficTable, StaysBoundedAndKeepsTheLargestRows) {
   for (const auto& [name, counts] : table.rows()) sum.add(counts);
   EXPECT_EQ(sum.requests, 51'001U);
   EXPECT_EQ(sum.sent_bytes, 1'500'000U);
+}
+
+TEST(Meter, NamesLocalConnections) {
+  Meter meter;
+  Meter::Shard& shard = meter.add_shard(0);
+  for (int port = 1; port < 5000; ++port) {
+    shard.count(0, {"127.0.0.1\n" + std::to_string(port), "", ""},
+                {.requests = port < 4 ? 100U : 1U});
+  }
+  gatehousepb::TopRequest request;
+  ASSERT_TRUE(normalize(request).ok());
+  const auto find = [](std::string_view connection) -> std::optional<LocalClient> {
+    if (connection == "1" || connection == "2") return LocalClient{"www", 7, "a\nb"};
+    return connection == "3" ? std::optional(LocalClient{"www"}) : std::nullopt;
+  };
+  const gatehousepb::Traffic traffic = meter.report(0, request, find);
+  std::map<std::string, uint64_t> requests;
+  for (const auto& row : traffic.clients()) requests[row.name()] = row.requests();
+  const std::map<std::string, uint64_t> expected = {
+      {"127.0.0.1", 4996}, {"a\\x0ab (pid 7, user www)", 200}, {"127.0.0.1 (user www)", 100}};
+  EXPECT_EQ(requests, expected);
 }
 
 TEST(Meter, ForgetsRequestsButNotOpenWatches) {

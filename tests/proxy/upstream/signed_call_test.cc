@@ -90,7 +90,8 @@ TEST_F(SignedCallTest, AStoredTicketOutlastsTokensAndNeverReachesTheMember) {
   now_s_ += 86'400;
   ++revision_;
   EXPECT_TRUE(put(ticket_).ok());
-  EXPECT_EQ(received_, (rpc::Metadata{{"token", voucher_->sign("app", revision_)}}));
+  EXPECT_EQ(received_, (rpc::Metadata{{"token", voucher_->sign("app", revision_)},
+                                      {"x-gatehouse-purpose", "proxy"}}));
   EXPECT_EQ(voucher_->ticket_for("app"), ticket_);
 }
 

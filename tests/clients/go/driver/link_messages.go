@@ -45,7 +45,8 @@ func isUpkeep(head *http2.MetaHeadersFrame) bool {
 		fields[field.Name] = field.Value
 	}
 	return strings.Contains(fields["user-agent"], "gatehouse") && fields["x-gatehouse-for"] == "" &&
-		fields["x-gatehouse-purpose"] == "" && slices.Contains([]string{"Range", "Status", "Txn"}, path.Base(fields[":path"]))
+		slices.Contains([]string{"", "proxy"}, fields["x-gatehouse-purpose"]) &&
+		slices.Contains([]string{"Range", "Status", "Txn"}, path.Base(fields[":path"]))
 }
 
 func countGrpcMessages(reader io.Reader, count *atomic.Int64) {
