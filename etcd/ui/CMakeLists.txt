@@ -1,7 +1,8 @@
 # The page's sources become one text, in a header of the build directory.
 set(page_parts page.html page.css
-  thresholds.js metrics.js format.js api.js refusals.js views.js session.js faults.js verdict.js health.js cluster.js traffic.js proxy.js
-  hosts.js services.js text.js diff.js store.js editor.js leases.js value.js keys.js usage.js page.js)
+  thresholds.js metrics.js format.js names.js api.js refusals.js views.js session.js faults.js verdict.js health.js events.js cluster.js traffic.js
+  savings.js proxy.js hosts.js services.js text.js diff.js store.js editor.js
+  leases.js value.js keys.js usage.js page.js)
 set(page_source ${CMAKE_CURRENT_BINARY_DIR}/page_source.h)
 list(TRANSFORM page_parts PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE page_paths)
 add_custom_command(OUTPUT ${page_source}

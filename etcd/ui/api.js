@@ -3,7 +3,8 @@
 import {parseMetrics} from "./metrics.js";
 
 const TIMEOUT_MS = 3000;
-export const session = {user: "", token: "", leaderless: false, authEnabled: false};  // kept only in memory
+// Kept only in memory. `byCertificate`: the browser's certificate names a user.
+export const session = {user: "", token: "", byCertificate: false, leaderless: false, authEnabled: false};
 // What a reverse proxy puts before /ui. Two leading slashes would name another host.
 export const basePath = location.pathname.replace(/\/+/g, "/").replace(/\/ui(\/[a-z]*)?$/, "").replace(/\/$/, "");
 
@@ -15,7 +16,7 @@ export class ApiError extends Error {
 // requests while authentication is disabled.
 export function needsSignIn(error) {
   if (!(error instanceof ApiError)) return false;
-  if (error.code === 7) return !session.token && (session.authEnabled || error.message.includes("etcdserver: permission denied"));
+  if (error.code === 7) return !session.token && !session.byCertificate && (session.authEnabled || error.message.includes("etcdserver: permission denied"));
   return error.code === 16 || /user name is empty|revision (of auth store|in header) is old/.test(error.message);
 }
 
@@ -28,7 +29,8 @@ export function describeError(error) {
 }
 
 async function send(path, options, timeoutMs = TIMEOUT_MS) {
-  const headers = {...options.headers, ...(session.token && {authorization: session.token})};
+  // A proxy does not count marked reads among those of its clients.
+  const headers = {...options.headers, "grpc-metadata-x-gatehouse-page": "1", ...(session.token && {authorization: session.token})};
   const answer = await fetch(basePath + path, {...options, headers, signal: AbortSignal.timeout(timeoutMs), cache: "no-store"});
   if (answer.ok) return answer;
   const body = await answer.json().catch(() => ({}));

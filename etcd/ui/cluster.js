@@ -1,15 +1,16 @@
 // The Cluster view: leader, members, alarms and autopilot.
 
 import {call, get} from "./api.js";
-import {$, element, formatBytes, formatCount, formatId, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
-import {observe, showHealth} from "./health.js";
+import {happened, reportConditions} from "./events.js";
+import {$, formatBytes, formatCount, formatId, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {currentDatabases, observe, showHealth} from "./health.js";
+import {nameOf, nameOfHex, noteNames} from "./names.js";
 import {statusUnlessRefused, unlessLocked} from "./refusals.js";
 import {refreshing, reporting} from "./session.js";
 import {isProxy, poll} from "./views.js";
 
 const STATUS_MS = 1000, MEMBERS_MS = 2000, SLOW_MS = 5000;
 const FRESH_MS = 6000;  // the age of a member's line that is still "now": a question and its time limit
-const EVENTS_KEPT = 100;
 
 const told = new Map();      // by member ID: {status, at}
 const failures = new Map();  // by member ID in hexadecimal: why it did not answer
@@ -17,20 +18,10 @@ const refusals = new Set();  // the same IDs, of members that run but do not tel
 let members = [];
 let leader = null, term = 0n, termHeardAt = 0;  // as of the highest term heard of
 const memberUrls = new Map();  // by member ID; a proxy puts its own URL in the member list
+const withPage = new Set();    // the IDs of Gatehouse members; etcd has no page
 
 // A member asks an etcd peer on its client port, without credentials. etcd refuses that if it requires them or has no gateway.
 const isRefusal = (error) => /\/v3\/maintenance\/status: status 40[0134]$/.test(error);
-
-export const nameOf = (id) => {
-  const member = members.find((each) => each.ID === id);
-  return member?.name || formatId(id) || "none";
-};
-
-function happened(text, bad = false) {
-  const item = element("li", bad ? {class: "bad"} : {}, `${new Date().toLocaleTimeString("en-GB")}  ${text}`);
-  $("events").prepend(item);
-  if ($("events").childElementCount > EVENTS_KEPT) $("events").lastElementChild.remove();
-}
 
 async function askStatus() {
   const status = await statusUnlessRefused(() => call("/v3/maintenance/status", {}));
@@ -46,7 +37,10 @@ async function askStatus() {
     leader = leads;
   }
   showCluster(status);
-  return healthOf(status);
+  const health = healthOf(status);
+  reportConditions("alarms", new Map(health.alarms.map(({type, id, member}) => (
+    [`${type} ${id}`, [`Alarm ${type} was raised on ${member}`, `Alarm ${type} was cleared on ${member}`]]))));
+  return health;
 }
 
 // Alarms are taken from the status because the Alarm RPC needs a quorum.
@@ -54,11 +48,12 @@ function healthOf(status) {
   const alarms = [], errors = [];
   for (const text of status.errors ?? []) {
     const [, id, type] = /^(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)/.exec(text) ?? [];
-    if (type) alarms.push({type, member: formatId(id) ? nameOf(id) : "the cluster"});
+    if (type) alarms.push({type, id, member: formatId(id) ? nameOf(id) : "the cluster"});
     else if (text !== "etcdserver: no leader") errors.push(text);
   }
   return {get name() { return nameOf(status.header.member_id); },  // the member list may arrive later
-          hasLeader: Boolean(formatId(status.leader)), alarms, errors};
+          hasLeader: Boolean(formatId(status.leader)), alarms, errors,
+          size: Number(status.dbSize ?? 0), quota: Number(status.dbSizeQuota ?? 0)};
 }
 
 function take(status) {
@@ -72,7 +67,8 @@ async function askAll() {
   showAutopilot(all.autopilot);
   showHistories(all.members);
   refusals.clear();
-  for (const {status, who, error, id, url} of all.members) {
+  for (const {status, history, who, error, id, url} of all.members) {
+    if (history) withPage.add(status.header.member_id);
     if (url) memberUrls.set(id, url);
     if (status?.header) take(status);
     else if (isRefusal(error)) refusals.add(formatId(id) || who);
@@ -80,11 +76,13 @@ async function askAll() {
   }
   for (const id of refusals) failures.delete(id);
   for (const [id, {at}] of told) if (refusals.has(formatId(id)) && Date.now() - at >= FRESH_MS) told.delete(id);
-  const nameOfSilent = (who) => members.find((each) => formatId(each.ID) === who)?.name || who;
+  const silent = all.members.filter(({status, error}) => !status?.header && !isRefusal(error));
+  reportConditions("silence", new Map(silent.map(({who, name}) => (
+    [who, [`${name || nameOfHex(who)} has stopped responding`, `${name || nameOfHex(who)} responds again, or has been removed`]]))));
   const failureOf = (error) => (isRefusal(error) ? undefined : error || "no response");
   return {waiting: all.autopilot?.waiting,
           get listed() { return members.length; },  // the list may arrive later
-          all: all.members.map(({status, who, name, error}) => (status?.header ? healthOf(status) : {name: name || nameOfSilent(who), failure: failureOf(error)}))};
+          all: all.members.map(({status, who, name, error}) => (status?.header ? healthOf(status) : {name: name || nameOfHex(who), failure: failureOf(error)}))};
 }
 
 function roleOf(id, member, status) {
@@ -111,12 +109,19 @@ function showCluster(status) {
   show("revision", formatCount(status.header.revision));
   const {alarms} = healthOf(status);
   show("alarms", alarms.map(({type, member}) => `${type} (${member})`).join(", ") || "none", alarms.length ? "bad" : "good");
-  const quota = Number(status.dbSizeQuota ?? 0), size = Number(status.dbSize ?? 0);
+}
+
+// The fullest member, because it is the first to stop all writes.
+function showDatabase() {
+  const [fullest] = currentDatabases();
+  if (!fullest) return;
+  const {size, quota, share} = fullest;
   show("database", quota ? `${formatBytes(size)} of ${formatBytes(quota)}` : formatBytes(size));
-  $("quota").value = quota ? size / quota : 0;
+  $("quota").value = share;
 }
 
 function showMembers() {
+  showDatabase();
   const ids = new Set([...members.map((each) => each.ID), ...told.keys()]);
   setRows($("members"), [...ids].map((id) => {
     const member = members.find((each) => each.ID === id) ?? {};
@@ -137,6 +142,7 @@ function showMembers() {
 // A member's own page. Its URL is what a member said of itself: only what is HTTP becomes a link.
 function clientLink(member) {
   const text = (isProxy ? memberUrls.get(member.ID) : member.clientURLs?.[0]) ?? "–";
+  if (!withPage.has(member.ID)) return text;
   try {
     const url = new URL("/ui", text);
     if (url.protocol === "http:" || url.protocol === "https:") return {text, href: url.href};
@@ -147,6 +153,7 @@ function clientLink(member) {
 async function askMembers() {
   const list = await unlessLocked("member list", () => call("/v3/cluster/member/list", {linearizable: false}));
   members = list.members ?? [];
+  noteNames(members);
   for (const id of told.keys()) if (!members.some((each) => each.ID === id)) told.delete(id);
   showMembers();
 }

@@ -1,34 +1,40 @@
-// Creates, edits or deletes one key. A draft survives failed requests, navigation within the page and signing in again.
+// Creates, edits, restores or deletes one key. A draft survives failed requests, navigation within the page and signing in again.
 
 import {describeError, isUnavailable, needsSignIn} from "./api.js";
 import {showDiff} from "./diff.js";
-import {$, escapedText, formatId, fromBase64, show, toBase64, unescapedBytes} from "./format.js";
+import {$, escapedText, formatId, fromBase64, reveal, show, toBase64, unescapedBytes} from "./format.js";
 import {askToSignIn} from "./session.js";
 import {compareAndSwap} from "./store.js";
 import {editableForm, isJsonDocument} from "./text.js";
 
-// {action, pair, form, opener, busy, conflict}. `pair` is the version that the user started from, and `conflict` the one found instead.
+// {action, pair, earlier, form, opener, busy, conflict}. `pair` is the version that the user started from, and `conflict` the one
+// found instead.
 let draft = null;
 let onWritten = null, onConflict = null;
 
-const hasChanges = () => draft !== null && $("edit-value").value !== draft.form.text;
+const WORDS = {create: {title: "New key", button: "Save", done: "Saved"}, edit: {title: "Edit key", button: "Save", done: "Saved"},
+               restore: {title: "Restore this version?", button: "Restore", done: "Restored"},
+               delete: {title: "Delete this key?", button: "Delete", done: "Deleted"}};
 
-// `action` is "create", "edit" or "delete". `name` is the key as escapedText() writes it.
-export function openEditor(action, name, pair) {
-  if (draft?.busy || (hasChanges() && !confirm(`Discard your changes to ${$("edit-key").value}?`))) return;
-  const deleting = action === "delete";
-  draft = {action, pair, form: editableForm(fromBase64(deleting ? "" : pair?.value)), opener: document.activeElement};
-  show("edit-title", {create: "New key", edit: "Edit key", delete: "Delete this key?"}[action]);
-  show("save", deleting ? "Delete" : "Save", deleting ? "primary danger" : "primary");
+const hasChanges = () => draft !== null && $("edit-value").value !== draft.form.text;
+const mayDiscard = () => !draft?.busy && (!hasChanges() || confirm(`Discard your changes to ${$("edit-key").value}?`));
+
+// `action` is a key of WORDS. `name` is the key as escapedText() writes it. `earlier` is the version to restore.
+export function openEditor(action, name, pair, earlier) {
+  if (!mayDiscard()) return;
+  const typed = action === "create" || action === "edit";
+  draft = {action, pair, earlier, form: editableForm(fromBase64(typed ? pair?.value : "")), opener: document.activeElement};
+  show("edit-title", WORDS[action].title);
+  show("save", WORDS[action].button, action === "delete" ? "primary danger" : "primary");
   show("written", "");
   $("edit-key").value = name;
   $("edit-key").readOnly = action !== "create";
   $("edit-value").value = draft.form.text;
-  $("edit-value").parentElement.hidden = deleting;
+  $("edit-value").parentElement.hidden = !typed;
   $("editor").hidden = false;
   clearConflict();
-  showDraftNotes();
-  $({create: "edit-key", edit: "edit-value", delete: "cancel"}[action]).focus();
+  $({create: "edit-key", edit: "edit-value"}[action] ?? "cancel").focus();
+  reveal("editor");
 }
 
 function closeEditor() {
@@ -39,15 +45,23 @@ function closeEditor() {
 
 export function closeUnusedEditor() { if (!hasChanges() && !draft?.busy) closeEditor(); }
 
+// What the next write does to the lease of the version that it replaces. A new key never gets one.
+function leaseNote() {
+  const lease = formatId(($("conflict").hidden ? draft.pair : draft.conflict)?.lease);
+  if (!lease || draft.action === "delete") return "";
+  return draft.action === "create" ? `Overwriting takes the key off lease ${lease}.` : `The key stays on lease ${lease}.`;
+}
+
 function showDraftNotes() {
-  const {action, pair, form} = draft;
-  show("edit-note", [form.note, action === "edit" && pair.lease ? `The key stays on lease ${formatId(pair.lease)}.` : ""].join(" ").trim());
+  const {earlier, form} = draft;
+  show("edit-note", [earlier && `The key gets the value of revision ${earlier.mod_revision}.`, form.note, leaseNote()].filter(Boolean).join(" "));
   show("edit-warning", isJsonDocument(form.text) && !isJsonDocument($("edit-value").value) ? "This is no longer a valid JSON document." : "");
 }
 
 function clearConflict() {
   $("conflict").hidden = true;
   show("edit-status", "");
+  showDraftNotes();
 }
 
 // Save keeps comparing with the original version, so only the separate button can replace the other change.
@@ -56,13 +70,14 @@ function showConflict(current) {
   draft.conflict = current;
   const what = !current ? "The key was deleted after you opened it." : !pair ? "The key already exists, with this value:"
     : `The key was changed at revision ${current.mod_revision}, after you opened it:`;
-  show("edit-status", `Not ${deleting ? "deleted" : "saved"}. ${what}`, "bad");
-  show("edit-note", draft.form.note);
+  show("edit-status", `Not ${WORDS[action].done.toLowerCase()}. ${what}`, "bad");
   showDiff($("conflict-diff"), fromBase64(pair?.value), fromBase64(current?.value));
   $("conflict-diff").hidden = !current;
   show("overwrite", current ? `${deleting ? "Delete" : "Overwrite"} revision ${current.mod_revision}` : `Create it again${pair?.lease ? ", without a lease" : ""}`);
   $("overwrite").hidden = !deleting && Boolean(editableForm(fromBase64(current?.value)).refusal);
   $("conflict").hidden = false;
+  showDraftNotes();
+  reveal("conflict");
   onConflict();
 }
 
@@ -70,7 +85,7 @@ function showWriteError(error) {
   let text = `The request was refused. ${describeError(error)}`;
   if (needsSignIn(error)) {
     askToSignIn();
-    $("user").focus();
+    $($("user").readOnly ? "password" : "user").focus();
     text = "The request was refused. Sign in, then try again.";
   } else if (error.code === 7) {
     text += " You need read and write permission for this key.";
@@ -78,6 +93,7 @@ function showWriteError(error) {
     text = `The change may or may not have been applied. It is safe to try again. ${describeError(error)}`;
   }
   show("edit-status", text, "bad");
+  if (!needsSignIn(error)) reveal("edit-status");
 }
 
 function setBusy(busy) {
@@ -94,22 +110,25 @@ function finishEditing(key, message) {
 async function submitDraft(expected) {
   if (draft.busy) return;
   const key = draft.pair?.key ?? toBase64(unescapedBytes($("edit-key").value)), name = escapedText(fromBase64(key));
-  const deleting = draft.action === "delete", value = deleting ? null : toBase64(draft.form.encode($("edit-value").value));
+  const {action, earlier, pair} = draft, deleting = action === "delete";
+  if (action === "edit" && expected === pair && !hasChanges()) return finishEditing(name, `${name} was not changed.`);
+  const value = deleting ? null : earlier ? earlier.value ?? "" : toBase64(draft.form.encode($("edit-value").value));
   clearConflict();
   show("edit-status", deleting ? "Deleting…" : "Saving…", "note");
   setBusy(true);
-  const result = await compareAndSwap(key, expected, value).catch(showWriteError);
+  const result = await compareAndSwap(key, expected, value, action !== "create").catch(showWriteError);
   setBusy(false);
   if (!result) return;
   const {succeeded, revision, current} = result;
-  if (succeeded) finishEditing(name, `${deleting ? "Deleted" : "Saved"} ${name} at revision ${revision}.`);
+  const isWanted = current && (current.value ?? "") === value && current.lease === (action === "create" ? undefined : expected?.lease);
+  if (succeeded) finishEditing(name, `${WORDS[action].done} ${name} at revision ${revision}.`);
   else if (deleting && !current) finishEditing(name, `${name} was already deleted.`);
-  else if (current && (current.value ?? "") === value) finishEditing(name, `${name} already has this value, since revision ${current.mod_revision}.`);
+  else if (isWanted) finishEditing(name, `${name} already has this value, since revision ${current.mod_revision}.`);
   else showConflict(current);
 }
 
 function cancelEditing() {
-  if (draft.busy) return;
+  if (!mayDiscard()) return;
   const {opener} = draft;
   closeEditor();
   opener.focus();

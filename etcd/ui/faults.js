@@ -1,6 +1,7 @@
 // The banners for faults that one process reports in its gauges.
 
-import {formatBytes, formatSeconds} from "./format.js";
+import {formatBytes, formatPercent, formatSeconds} from "./format.js";
+import {nameOfHex} from "./names.js";
 import {DISK_LOW_MAX_BYTES, DISK_LOW_MIN_BYTES, DISK_LOW_SHARE, FSYNC_CRITICAL_SECONDS, FSYNC_WARNING_SECONDS} from "./thresholds.js";
 import {EXPIRY_CRITICAL_SECONDS, EXPIRY_WARNING_SECONDS, QUOTA_CRITICAL_SHARE, QUOTA_WARNING_SHARE} from "./thresholds.js";
 import {CLIENT_MEMORY_SHARE, DESCRIPTORS_SHARE} from "./thresholds.js";
@@ -12,9 +13,9 @@ const BANNER_NAMES_SHOWN = 5;
 export const banner = (level, title, text) => ({level, title, text});
 
 // The distinct values of `label` among the samples for which test(value, labels) holds, as one string.
-function listWhere(metrics, name, label, test) {
+function listWhere(metrics, name, label, test, format = String) {
   const found = (metrics.latest.get(name) ?? []).filter(({value, labels}) => test(value, labels));
-  return [...new Set(found.map(({labels}) => labels[label] || '""'))].sort().join(", ");
+  return [...new Set(found.map(({labels}) => format(labels[label] || '""')))].sort().join(", ");
 }
 
 const isZero = (value) => value === 0;
@@ -40,12 +41,12 @@ function* processFaults(metrics, who) {
   }
 }
 
-const memberOf = (metrics) => `member ${listWhere(metrics, "etcd_server_id", "server_id", Boolean)}`.trim();
+const memberOf = (metrics) => `member ${listWhere(metrics, "etcd_server_id", "server_id", Boolean, nameOfHex)}`.trim();
 
 export function* peerFaults(metrics) {
   if (!metrics) return;
   const lost = listWhere(metrics, "etcd_network_known_peers", "Remote",
-                         (known, ends) => known && ends.Remote !== ends.Local && !metrics.value("etcd_network_active_peers", ends));
+                         (known, ends) => known && ends.Remote !== ends.Local && !metrics.value("etcd_network_active_peers", ends), nameOfHex);
   if (lost) yield banner("warn", "Members are unreachable", `There is no connection from ${memberOf(metrics)} to ${lost}.`);
 }
 
@@ -55,6 +56,25 @@ export function fsyncLevel(metrics) {
   return p99 > FSYNC_CRITICAL_SECONDS ? "bad" : p99 > FSYNC_WARNING_SECONDS ? "warn" : "";
 }
 
+// {name, size, quota, share} of each database, the fullest first. `statuses` are those of health.js. etcd before 3.6 has its
+// quota only in its `metrics`, which also stand in for statuses that the user may not read.
+export function databasesOf(statuses, metrics) {
+  const usual = metrics?.value("etcd_server_quota_backend_bytes") ?? 0;
+  const known = statuses.filter((each) => each?.size);
+  if (known.length === 0 && metrics) {
+    known.push({name: listWhere(metrics, "etcd_server_id", "server_id", Boolean, nameOfHex), size: metrics.value("etcd_mvcc_db_total_size_in_bytes")});
+  }
+  const byName = new Map(known.map(({name, size, quota}) => [name, {name, size, quota: Math.max(quota || usual, 0)}]));
+  return [...byName.values()].map((each) => ({...each, share: each.quota && each.size / each.quota})).sort((a, b) => b.share - a.share || b.size - a.size);
+}
+
+export function* quotaFaults(databases) {
+  const full = databases.filter(({share}) => share > QUOTA_WARNING_SHARE);
+  if (full.length === 0) return;
+  yield banner(full[0].share > QUOTA_CRITICAL_SHARE ? "bad" : "warn", `Near quota on member ${full.map(({name}) => name).sort().join(", ")}`,
+               `${formatPercent(full[0].share)} is used. Compact and defragment, or raise --quota-backend-bytes.`);
+}
+
 export function* memberFaults(metrics) {
   if (!metrics) return;
   const who = memberOf(metrics);
@@ -62,10 +82,6 @@ export function* memberFaults(metrics) {
   const low = metrics.latest.get("gatehouse_disk_free_bytes")?.find(({value, labels}) => value < lowMark(labels));
   if (metrics.value("gatehouse_autopilot_standby")) yield banner("bad", `Standby on ${who}`, "It takes no part in Raft until you free up disk space.");
   else if (low) yield banner("warn", `Disk space low on ${who}`, `${formatBytes(low.value)} free (${low.labels.directory}).`);
-  const exceedsQuota = (share) => exceedsShare(metrics, "etcd_mvcc_db_total_size_in_bytes", share, "etcd_server_quota_backend_bytes");
-  if (exceedsQuota(QUOTA_WARNING_SHARE)) {
-    yield banner(exceedsQuota(QUOTA_CRITICAL_SHARE) ? "bad" : "warn", `Near quota on ${who}`, "Compact and defragment, or raise --quota-backend-bytes.");
-  }
   if (fsyncLevel(metrics)) {
     yield banner(fsyncLevel(metrics), `Slow disk on ${who}`, `The p99 of WAL fsync is ${formatSeconds(metrics.quantile(0.99, FSYNC))}. Look for competing I/O.`);
   }
@@ -85,9 +101,11 @@ function shortList(names) {
 }
 
 // The argument is the result of judgeServices().
-export function* serviceFaults({down, degraded}) {
+export function* serviceFaults({down, degraded, drained, failingHere}) {
   if (down.length) yield banner("bad", "Services without a healthy instance", `${shortList(down)}. See Services for the cause.`);
   if (degraded.length) yield banner("warn", "Services with failing instances", `${shortList(degraded)}. See Services for the cause.`);
+  if (drained.length) yield banner("warn", "Services with only drained instances", `${shortList(drained)}. Clients cannot find them.`);
+  if (failingHere.length) yield banner("warn", "Services of this host are failing", `${shortList(failingHere)}. See This proxy.`);
 }
 
 // A proxy's gauges stand in while the user may not read the `listing`.

@@ -17,6 +17,9 @@ export function setText(node, text, className) {
 }
 export const show = (id, text, className) => setText($(id), text, className);
 
+// For a result that appears away from the control that asked for it.
+export const reveal = (id) => $(id).scrollIntoView({block: "nearest"});
+
 // Rows by key: those that stay keep their elements and with them the focus. `cells`: [text | {text, className, href, pill}].
 // Narrow screens show each row as a card, with data-label in place of the column heads.
 export function setRows(body, rows) {
@@ -45,8 +48,10 @@ export const stateCell = (text, className = "") => ({text, className, pill: true
 
 // `level` is the class of the p99.
 export function latencyCells(history, metric, wanted, level = "") {
-  const [half, most] = [0.5, 0.99].map((q) => history.quantile(q, metric, wanted));
-  return [numberCell(formatSeconds(half)), numberCell(formatSeconds(most), level)];
+  const resolution = history.resolution(metric);
+  const [half, most] = [0.5, 0.99].map((q) => history.quantile(q, metric, wanted))
+    .map((seconds) => (seconds !== null && seconds <= resolution ? `under ${formatSeconds(resolution)}` : formatSeconds(seconds)));
+  return [numberCell(half), numberCell(most, level)];
 }
 
 const isNumber = (value) => value !== null && value !== undefined && Number.isFinite(Number(value));
@@ -59,9 +64,9 @@ export function formatSeconds(value) {
   if (value < 0.001) return `${(value * 1e6).toFixed(0)} µs`;
   return value < 1 ? `${(value * 1e3).toFixed(value < 0.01 ? 1 : 0)} ms` : `${value.toFixed(1)} s`;
 }
-export function formatDuration(seconds) {
+export function formatDuration(seconds, round = Math.round) {
   const [size, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([each]) => seconds >= 2 * each) ?? [1, "s"];
-  return `${Math.round(seconds / size)} ${unit}`;
+  return `${round(seconds / size)} ${unit}`;
 }
 export function formatAge(unixMs) { return formatDuration((Date.now() - unixMs) / 1000); }
 export function formatTime(unixMs) { return new Date(unixMs).toLocaleString("en-GB"); }

@@ -1,10 +1,11 @@
 // The verdict, and the banners and the status light, which all views share.
 
 import {ApiError, describeError, needsSignIn, session} from "./api.js";
-import {banner, lostHostFaults, memberFaults, peerFaults, proxyFaults, serviceFaults} from "./faults.js";
+import {banner, databasesOf, lostHostFaults, memberFaults, peerFaults, proxyFaults, quotaFaults, serviceFaults} from "./faults.js";
 import {$, element, formatAge, formatDuration, setText, show} from "./format.js";
+import {nameOfHex} from "./names.js";
 import {BACKUP_DAMAGE_SECONDS, BACKUP_STALE_SECONDS} from "./thresholds.js";
-import {judgeServices, verdictOf} from "./verdict.js";
+import {judgeServices, keptServices, verdictOf} from "./verdict.js";
 import {isProxy} from "./views.js";
 
 const CURRENT_MS = 6000;
@@ -17,7 +18,7 @@ const GAUGE_ERRORS = [["gatehouse_database_damaged", "Its database is damaged. R
                       ["gatehouse_disk_stalled", "Its disk has stalled."]];
 
 // Each is {value, at, error}: the last result, its time, and why the latest request failed, if it did.
-//   status: {name, hasLeader, alarms, errors} of the member that answered
+//   status: {name, hasLeader, alarms, errors, size, quota} of the member that answered
 //   members: {all: [the same, {name, failure}, or {name} if it refuses to tell], listed: the length of the member list, waiting}
 //   metrics: a MetricHistory. It needs no credentials, and signing in needs a quorum, so it stands in for the others.
 //   proxy: a MetricHistory of the proxy that serves the page
@@ -46,6 +47,9 @@ function currentValue(name) {
   return !error && (Date.now() - at < CURRENT_MS || POLLED_RARELY.includes(name)) ? value : undefined;
 }
 
+export const currentDatabases = () => databasesOf([currentValue("status"), ...currentValue("members")?.all ?? []], currentValue("metrics"));
+export const currentlyKept = () => keptServices(currentValue("proxy"));
+
 const isSettled = () => Object.keys(sources).every((name) => sources[name].error || currentValue(name));
 const isDenial = (error) => needsSignIn(error) || error.code === 7;
 
@@ -53,7 +57,7 @@ function statusFromMetrics(metrics) {
   if (!metrics?.latest.has("etcd_server_has_leader")) return undefined;
   const alarms = (metrics.latest.get("etcd_debugging_server_alarms") ?? []).filter(({value}) => value > 0);
   return {name: "", hasLeader: metrics.value("etcd_server_has_leader") > 0,
-          alarms: alarms.map(({labels}) => ({type: labels.alarm_type, member: labels.server_id})),
+          alarms: alarms.map(({labels}) => ({type: labels.alarm_type, member: nameOfHex(labels.server_id)})),
           errors: GAUGE_ERRORS.filter(([name]) => metrics.value(name)).map(([, text]) => text)};
 }
 
@@ -131,11 +135,13 @@ export function showHealth() {
   const [metrics, roster, proxy, lost] = ["metrics", "members", "proxy", "lost"].map(currentValue);
   const {all = [], waiting} = roster ?? {};
   const own = currentValue("status") ?? statusFromMetrics(metrics);
-  const services = judgeServices(currentValue("services"), lost, proxy);
   if (sources.status.value?.hasLeader) leaderSeenAt = sources.status.at;
   session.leaderless = own?.hasLeader === false;
+  const frozen = session.leaderless || Boolean(sources.status.error && !isDenial(sources.status.error));
+  const listing = frozen ? sources.services.value : currentValue("services");
+  const services = judgeServices({listing, lost, proxy, frozenSince: frozen ? leaderSeenAt : undefined});
   const banners = [...quorumBanners(own, all, metrics), ...connectionBanners(), ...memberBanners(own, all), ...backupBanners(metrics),
-                   ...autopilotBanners(waiting, metrics), ...memberFaults(metrics),
+                   ...autopilotBanners(waiting, metrics), ...quotaFaults(currentDatabases()), ...memberFaults(metrics),
                    ...proxyFaults(proxy, currentValue("readiness")),
                    ...serviceFaults(services), ...lostHostFaults(lost, proxy)]
     .sort((a, b) => (a.level === "warn") - (b.level === "warn"));
@@ -151,4 +157,7 @@ export function showHealth() {
   show("verdict", ...verdictOf({own, roster, proxy, services, banners, settled: isSettled()}));
   show("pulse", ...pulseOf(banners));
   $("content").classList.toggle("unconfirmed", session.leaderless);
+  $("services").classList.toggle("unconfirmed", frozen);
+  const since = leaderSeenAt ? `${formatAge(leaderSeenAt)} ago` : "before you opened the page";
+  show("services-age", frozen ? `Hosts cannot report without the members. These states were last known to be current ${since}.` : "");
 }

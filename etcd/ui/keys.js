@@ -47,7 +47,7 @@ const moreKeys = reporting("key-status", "the keys", async (isLatest, takeFocus)
     try {
       found = await readEntries(list.bytes, list.next, ENTRIES_AT_ONCE - added);
     } catch (error) {
-      if (error.code !== 7 || !session.token) throw error;
+      if (error.code !== 7 || !(session.token || session.byCertificate)) throw error;
       return listGrants(list.bytes, isLatest, takeFocus);
     }
     if (!isLatest()) return "";
@@ -65,7 +65,8 @@ const moreKeys = reporting("key-status", "the keys", async (isLatest, takeFocus)
 async function listGrants(prefix, isLatest, takeFocus) {
   const entries = await grantedEntries(prefix).catch(() => []);
   if (isLatest()) addEntries(entries, takeFocus);
-  return `You may not list all of these keys. ${entries.length ? "Your roles include the following." : "Enter a prefix that you may read."}`;
+  const rest = entries.some(({partial}) => partial) ? " For more keys of a range, enter a longer prefix." : "";
+  return `You may not list all of these keys. ${entries.length ? "Your roles include the following." : "Enter a prefix that you may read."}${rest}`;
 }
 
 function addEntries(entries, takeFocus) {
@@ -97,7 +98,7 @@ const folderOf = (key) => key.slice(0, key.lastIndexOf("/") + 1);
 
 function showWritten(action, key, message) {
   const prefix = action === "create" ? folderOf(key) : listed.prefix;
-  if (action !== "edit") listed = null;
+  if (action === "create" || action === "delete") listed = null;
   navigate(viewUrl("keys", action === "delete" ? {prefix} : {prefix, key}));
   show("written", message);
   $("written").focus();

@@ -48,6 +48,11 @@ export class MetricHistory {
   // By how much a counter has grown in the window.
   increase(name) { return this.#pages.length ? this.value(name) - sumOf(this.#pages[0].families, name) : 0; }
 
+  // The upper bound of a histogram's first bucket. A quantile below it is a guess.
+  resolution(name) {
+    return (this.latest.get(name + "_bucket") ?? []).reduce((least, {labels}) => Math.min(least, Number(labels.le) || Infinity), Infinity);
+  }
+
   // The q-quantile of what a histogram saw in the window, in its unit; null when it saw nothing.
   quantile(q, name, wanted = {}) {
     const first = this.#pages[0];

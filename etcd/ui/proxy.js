@@ -2,9 +2,10 @@
 
 import {get, metricsOf, readinessWarnings} from "./api.js";
 import {registrationsOf} from "./faults.js";
-import {$, countOfNoun, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
+import {$, formatBytes, formatCount, formatPercent, formatRate, formatTime, latencyCells, setRows, show, stateCell, wrappedCell} from "./format.js";
 import {observe} from "./health.js";
 import {MetricHistory, labelsOf} from "./metrics.js";
+import {showSavings} from "./savings.js";
 import {refreshing} from "./session.js";
 import {METRICS_MS, callRates, showRelease} from "./traffic.js";
 import {isProxy, poll} from "./views.js";
@@ -138,18 +139,6 @@ async function showRejected() {
   if (count === 0) return;
   const items = await debugItems("declarations") ?? [{error: `${count} rejected. See the proxy's log, or open this page on its host.`}];
   setRows($("rejected-list"), items.map(({error}) => ({key: error, cells: [wrappedCell(error, "bad")]})));
-}
-
-function showSavings(gauges) {
-  const readsWith = (wanted) => gauges.value("gatehouse_proxy_cache_requests_total", wanted);
-  const reads = readsWith({}), fromMemory = readsWith({result: "hit"}) + readsWith({result: "stale_wait"});
-  show("saved-reads", reads ? formatPercent(fromMemory / reads) : "–");
-  show("saved-reads-note", `${formatCount(fromMemory)} of ${countOfNoun(reads, "read")} since the proxy started`);
-  // The watchers of a mirror share one upstream watch. Every other watcher has its own.
-  const watchers = gauges.value("gatehouse_proxy_watchers");
-  const upstream = gauges.value("gatehouse_proxy_mirrors_watched") + gauges.value("gatehouse_proxy_watchers", {source: "member"});
-  show("saved-watches", watchers && upstream ? formatRate(watchers / upstream) : "–");
-  show("saved-watches-note", `${countOfNoun(watchers, "watcher")} on ${formatCount(upstream)} upstream ${upstream === 1 ? "watch" : "watches"}`);
 }
 
 async function askProxyGauges() {

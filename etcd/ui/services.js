@@ -2,7 +2,7 @@
 
 import {get, isUnavailable} from "./api.js";
 import {$, escapedText, formatCount, formatTime, numberCell, setRows, show, stateCell, wrappedCell} from "./format.js";
-import {observe} from "./health.js";
+import {currentlyKept, observe} from "./health.js";
 import {collectHosts, withoutPort} from "./hosts.js";
 import {unlessLocked, unlessRefused} from "./refusals.js";
 import {refreshing} from "./session.js";
@@ -46,8 +46,10 @@ async function askServices() {
     const rank = ({countsAs}) => ["lost", "failing", "drained", "healthy"].indexOf(countsAs);
     instances = answer.instances.map(prepareInstance).sort((a, b) => rank(a) - rank(b));
     hosts = collectHosts(answer.hosts ?? [], instances);
-    for (const each of instances) each.searchText += ["", each.host.group, each.host.release].join(" ").toLowerCase();
     unlisted = answer.unlisted ?? [];
+    // The other states of a service are those of its instances.
+    const states = new Map(groupsOf(instances).map(({name, state}) => [name, Object.hasOwn(STATE_CLASSES, state.text) ? "" : state.text]));
+    for (const each of instances) each.searchText += ["", each.host.group, each.host.release, states.get(each.service)].join(" ").toLowerCase();
     show("services-warning", answer.warning ?? "");
     if (instances.length > 2 * INSTANCES_PER_POLL) {
       return `As of ${formatTime(Date.now())}. A list of this size is refreshed every ${Math.round(servicesPauseMs() / 1000)} s.`;
@@ -79,10 +81,17 @@ function countOf(counts, state) {
   return [formatCount(counts[state]), counts[state] ? STATE_CLASSES[state] : "soft"];
 }
 
-function groupState({healthy, failing, lost}) {
+function groupState({healthy, failing, lost}, isKept) {
+  if (isKept && !healthy) return {rank: 1, ...stateCell("kept", "warn")};
   if (failing || lost) return healthy ? {rank: 1, ...stateCell("degraded", "warn")} : {rank: 0, ...stateCell(failing ? "failing" : "lost", "bad")};
   if (!healthy) return {rank: 2, ...stateCell("drained", "warn")};
   return {rank: 3, ...(unlisted.length ? stateCell("available") : stateCell("healthy", "good"))};
+}
+
+function groupsOf(all) {
+  const lists = new Map(all.map(({service}) => [service, []])), kept = currentlyKept();
+  for (const each of all) lists.get(each.service).push(each);
+  return [...lists].map(([name, list]) => ({name, list, counts: summarize(list), state: groupState(summarize(list), kept.has(name))}));
 }
 
 function someNames(names) {
@@ -98,13 +107,12 @@ function showLimitedRows(id, items, rowOf) {
 
 // The filter selects rows. Their counts still cover all instances, so that a filter cannot make a service look healthy.
 function showGroups(all, found) {
-  const lists = new Map(found.map((each) => [each.service, []]));
-  for (const each of all) lists.get(each.service)?.push(each);
-  const groups = [...lists].map(([name, list]) => ({name, list, counts: summarize(list)}));
+  const names = new Set(found.map(({service}) => service));
+  const groups = groupsOf(all.filter(({service}) => names.has(service)));
   const collator = new Intl.Collator("en", {numeric: true});
-  groups.sort((a, b) => groupState(a.counts).rank - groupState(b.counts).rank || collator.compare(a.name, b.name));
-  showLimitedRows("groups", groups, ({name, list, counts}) => ({key: name, cells: [
-    serviceLink(name), groupState(counts),
+  groups.sort((a, b) => a.state.rank - b.state.rank || collator.compare(a.name, b.name));
+  showLimitedRows("groups", groups, ({name, list, counts, state: condition}) => ({key: name, cells: [
+    serviceLink(name), condition,
     ...Object.keys(STATE_CLASSES).map((state) => numberCell(...countOf(counts, state))),
     someNames(list.flatMap((each) => each.tags).sort())]}));
 }

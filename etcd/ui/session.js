@@ -14,10 +14,17 @@ function showSignIn(visible) {
   $("who").setAttribute("aria-expanded", visible);
 }
 
+function showUser() {
+  show("who", session.token ? `Signed in as ${session.user}` : session.byCertificate ? "Signed in by certificate" : "Sign in");
+}
+
 function setUser(user, token) {
   Object.assign(session, {user, token});
-  show("who", token ? `Signed in as ${user}` : "Sign in");
-  if (token) $("sign-out").hidden = false;  // also after an expiry, because it clears the page
+  showUser();
+  if (!token) return;
+  // The page now holds what this user has read and typed, also after an expiry. Another one must sign out first, which clears it.
+  $("user").readOnly = true;
+  $("sign-out").hidden = $("same-user").hidden = false;
 }
 
 function setAuthEnabled(enabled) {
@@ -28,12 +35,13 @@ function setAuthEnabled(enabled) {
 
 // etcd has no gauge for this. AuthStatus needs a quorum and a Raft entry, and etcd 3.4 lacks it, so try a serializable read.
 // The revision -1 is the newest, like 0, but does not make a proxy start a mirror. Returns null if the read proves nothing.
+// Only a user can be denied: a caller without a name gets another error.
 async function probeAuth() {
   try {
     await unlessLocked("probe", () => call("/v3/kv/range", {key: "AA==", serializable: true, count_only: true, revision: -1}));
-    return false;
+    return {refused: false, isUser: true};
   } catch (error) {
-    return needsSignIn(error) ? true : null;
+    return needsSignIn(error) || error.code === 7 ? {refused: needsSignIn(error) || session.byCertificate, isUser: error.code === 7} : null;
   }
 }
 
@@ -42,9 +50,19 @@ export async function detectAuth(metrics) {
   if (metrics) noteAuthState(metrics);
   if (session.token || probing) return;
   probing = true;
-  const enabled = metrics?.latest.has("gatehouse_auth_enabled") ? metrics.value("gatehouse_auth_enabled") > 0 : await probeAuth();
+  const gauge = metrics?.latest.has("gatehouse_auth_enabled") ? metrics.value("gatehouse_auth_enabled") > 0 : undefined;
+  const overTls = location.protocol === "https:";
+  const probed = gauge === undefined || (gauge && overTls) ? await probeAuth() : null;
   probing = false;
-  if (enabled !== null && !session.token && performance.now() - refusedAt > REFUSAL_COUNTS_MS) setAuthEnabled(enabled);
+  const enabled = gauge ?? probed?.refused;
+  if (enabled === undefined || session.token) return;
+  if (probed && session.byCertificate !== (enabled && overTls && probed.isUser)) {
+    session.byCertificate = !session.byCertificate;
+    showUser();
+    showSignIn(false);
+    showView();
+  }
+  if (performance.now() - refusedAt > REFUSAL_COUNTS_MS) setAuthEnabled(enabled);
 }
 
 export function askToSignIn() {
@@ -114,6 +132,9 @@ export function startSession() {
     showSignIn($("sign-in").hidden);
     $("user").focus();
   });
-  // Reloading discards the token and everything that was read with it.
-  $("sign-out").addEventListener("click", () => location.reload());
+  // Reloading discards the token and everything that was read with it. The URL may name a key.
+  $("sign-out").addEventListener("click", () => {
+    history.replaceState(null, "", location.pathname);
+    location.reload();
+  });
 }

@@ -52,26 +52,36 @@ export async function readEntries(prefix, from, limit) {
   return {entries, next, remaining, unconfirmed: found.unconfirmed};
 }
 
+// The entries below `prefix` that one grant covers. Keys are binary strings here, which compare as bytes do.
+async function entriesOfGrant(prefix, {key = "", range_end: end}) {
+  const [start, from, to] = [toBase64(prefix), key, end ?? ""].map((each) => atob(each)), name = fromBase64(key);
+  if (!end) return from.startsWith(start) && await countKeys({key}) ? [{name, isFolder: false}] : [];
+  if (from.startsWith(start) && end === toBase64(endOf(name))) return [{name, isFolder: true, count: await countKeys(rangeOf(name))}];
+  const whole = rangeOf(prefix), last = atob(whole.range_end);
+  const range = {key: from > start ? key : whole.key, range_end: to !== "\0" && (last === "\0" || to < last) ? end : whole.range_end};
+  const {kvs = [], more} = await readRange({...range, keys_only: true, limit: SCAN_KEYS});
+  return kvs.map((each) => ({name: fromBase64(each.key), isFolder: false, partial: more}));
+}
+
 // The entries below `prefix` that the user's roles name. Each is tried, because a proxy's namespace shifts keys but not grants.
 export async function grantedEntries(prefix) {
   const {roles = []} = await call("/v3/auth/user/get", {name: session.user});
+  const start = atob(toBase64(prefix));
+  const overlaps = ({key = "", range_end: end = ""}) => atob(key).startsWith(start) || (atob(key) < start && (atob(end) > start || end === "AA=="));
   const grants = (await Promise.all(roles.map((role) => call("/v3/auth/role/get", {role})))).flatMap(({perm = []}) => perm)
-    .filter(({key = "", permType}) => permType !== "WRITE" && atob(key).startsWith(atob(toBase64(prefix))));
+    .filter((each) => each.permType !== "WRITE" && overlaps(each));
   const distinct = [...new Map(grants.map((each) => [`${each.key} ${each.range_end}`, each])).values()].slice(0, GRANTS_SHOWN);
-  const tried = await Promise.allSettled(distinct.map(async ({key, range_end: end}) => {
-    const name = fromBase64(key);
-    return {name, isFolder: Boolean(end), count: await countKeys(end ? rangeOf(name) : {key})};
-  }));
-  return tried.map(({value}) => value).filter((entry) => entry?.isFolder || entry?.count);
+  const tried = await Promise.allSettled(distinct.map((grant) => entriesOfGrant(prefix, grant)));
+  return [...new Map(tried.flatMap(({value = []}) => value).map((entry) => [`${toBase64(entry.name)} ${entry.isFolder}`, entry])).values()];
 }
 
 // Stores `value`, or deletes the key if it is null, provided that the key still is the pair `expected` (undefined: absent).
-// The key keeps its lease. Keys and values are in base64. `current` is the pair that was found instead.
-export async function compareAndSwap(key, expected, value) {
+// Keys and values are in base64. `current` is the pair that was found instead.
+export async function compareAndSwap(key, expected, value, keepLease) {
   const compare = [{key, target: "MOD", result: "EQUAL", mod_revision: expected?.mod_revision ?? "0"}];
   // A restored cluster can reuse a revision for another value. A large value might not fit into the request.
   if (expected && fromBase64(expected.value).length <= VALUE_SHOWN) compare.push({key, target: "VALUE", result: "EQUAL", value: expected.value ?? ""});
-  const change = value === null ? {request_delete_range: {key}} : {request_put: {key, value, ignore_lease: Boolean(expected)}};
+  const change = value === null ? {request_delete_range: {key}} : {request_put: {key, value, ignore_lease: keepLease && Boolean(expected)}};
   const answer = await call("/v3/kv/txn", {compare, success: [change], failure: [{request_range: {key}}]}, STORE_TIMEOUT_MS);
   return {succeeded: answer.succeeded, revision: answer.header.revision, current: answer.responses[0].response_range?.kvs?.[0]};
 }

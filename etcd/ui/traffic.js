@@ -1,11 +1,11 @@
 // The parts of the Cluster view that come from one member's metrics.
 
 import {metricsOf} from "./api.js";
-import {nameOf} from "./cluster.js";
 import {FSYNC, fsyncLevel} from "./faults.js";
 import {$, formatCount, formatDuration, formatRate, latencyCells, setRows, setText, show} from "./format.js";
 import {observe} from "./health.js";
 import {MetricHistory, labelOf, labelsOf} from "./metrics.js";
+import {nameOfHex} from "./names.js";
 import {detectAuth, refreshing} from "./session.js";
 import {BACKUP_STALE_SECONDS, FAULT_CODES} from "./thresholds.js";
 import {isProxy, poll} from "./views.js";
@@ -46,7 +46,7 @@ async function askMetrics() {
   }
   if (!isProxy) showRelease(cluster);
   const id = labelOf(cluster.latest, "etcd_server_id", "server_id");
-  for (const each of document.querySelectorAll(".source")) setText(each, id ? `on member ${nameOf(BigInt("0x" + id).toString())}` : "");
+  for (const each of document.querySelectorAll(".source")) setText(each, id ? `on member ${nameOfHex(id)}` : "");
   const {all, failed} = callRates(cluster);
   show("calls", formatRate(all));
   show("failed", formatRate(failed));
@@ -83,7 +83,7 @@ function showLatencies() {
   setRows($("latencies"), [
     row("WAL fsync", FSYNC, {}, fsyncLevel(cluster)),
     row("Backend commit", "etcd_disk_backend_commit_duration_seconds", {}),
-    ...labelsOf(cluster.latest, peer + "_count", "To").map((To) => row(`Round trip to ${nameOf(BigInt("0x" + To).toString())}`, peer, {To})),
+    ...labelsOf(cluster.latest, peer + "_count", "To").map((To) => row(`Round trip to ${nameOfHex(To)}`, peer, {To})),
   ]);
 }
 

@@ -3,8 +3,8 @@
 import {call} from "./api.js";
 import {showDiff} from "./diff.js";
 import {openEditor} from "./editor.js";
-import {$, element, escapedText, formatBytes, formatCount, formatId, formatTime, fromBase64, hexDump, show, toBase64, unescapedBytes} from "./format.js";
-import {timeLeft} from "./leases.js";
+import {$, element, escapedText, formatBytes, formatCount, formatId, formatTime, fromBase64, hexDump, reveal, show, toBase64, unescapedBytes} from "./format.js";
+import {countdownOf} from "./leases.js";
 import {reporting} from "./session.js";
 import {readRange} from "./store.js";
 import {describeFormat, editableForm, readableText, shownPart} from "./text.js";
@@ -28,6 +28,7 @@ export const selectKey = reporting("value-status", "this key", async (isLatest, 
   show("value-key", escapedText(fromBase64(pair.key)));
   addVersion(pair).click();
   $("value").hidden = false;
+  if ($("editor").hidden && !$("written").textContent) reveal("value-key");
   olderVersions();
   return "";
 });
@@ -74,7 +75,9 @@ function showVersion(pair) {
   $("as-json").parentElement.hidden = !facts.Format.startsWith("JSON");
   showValue();
   if (!pair.lease) return;
-  call("/v3/lease/timetolive", {ID: pair.lease}).then(timeLeft, (error) => error.message).then((text) => lease.append(` (${text})`));
+  const asked = Date.now();
+  call("/v3/lease/timetolive", {ID: pair.lease}).then((answer) => countdownOf(answer, asked), (error) => error.message)
+    .then((time) => lease.append(" (", time, ")"));
 }
 
 function showValue() {
@@ -83,6 +86,7 @@ function showValue() {
   const refusal = shownPair === versions[0] ? editableForm(bytes).refusal : "This is an earlier version.";
   $("edit").disabled = Boolean(refusal);
   $("delete").disabled = shownPair !== versions[0];
+  $("restore").hidden = shownPair === versions[0];
   const notes = [part.length < bytes.length && `Showing the first ${formatBytes(part.length)}.`, refusal];
   const [newer, older] = versions.filter((each) => each === shownPair || each.mod_revision === $("compare").value);
   if (older) {
@@ -97,5 +101,6 @@ function showValue() {
 export function startValue() {
   for (const id of ["as-hex", "as-json", "compare"]) $(id).addEventListener("change", showValue);
   for (const action of ["edit", "delete"]) $(action).addEventListener("click", () => openEditor(action, $("value-key").textContent, shownPair));
+  $("restore").addEventListener("click", () => openEditor("restore", $("value-key").textContent, versions[0], shownPair));
   $("older").addEventListener("click", olderVersions);
 }

@@ -1,31 +1,50 @@
 // The sentence that opens the page, such as "3 of 3 members healthy, 1 service down". The banners below it give the causes.
 
-import {countOfNoun} from "./format.js";
+import {countOfNoun, formatAge} from "./format.js";
+
+const labelsWhere = (proxy, gauge, test) => (proxy?.latest.get(gauge) ?? []).filter(({value, labels}) => test(value, labels)).map(({labels}) => labels);
+
+// The services that this proxy's DNS still returns although their leases have expired.
+export const keptServices = (proxy) => new Set(labelsWhere(proxy, "gatehouse_proxy_service_kept_instances", Boolean).map(({service}) => service));
+
+function statesByService(instances) {
+  const states = new Map();
+  for (const {service, state} of instances) {
+    states.set(service, (states.get(service) ?? new Set()).add(["healthy", "drained"].includes(state) ? state : "failing"));
+  }
+  return states;
+}
 
 // The names of the services in each condition. As in the alert GatehouseServiceDown, one that is only drained is not down.
 // `listing` has all instances. `lost` has only the lost ones, but is more recent in a large fleet. Either may be undefined.
-// The gauges of the `proxy` stand in for a user who may not read the listing.
-export function judgeServices(listing, lost, proxy) {
-  const states = new Map();
-  for (const {service, state} of listing?.instances ?? []) {
-    states.set(service, (states.get(service) ?? new Set()).add(["healthy", "drained"].includes(state) ? state : "failing"));
+// The gauges of the `proxy` stand in for a user who may not read the listing. `frozenSince` is set while no member with a
+// leader answers. Hosts cannot report then, so that only this one's checks are known.
+export function judgeServices({listing, lost, proxy, frozenSince}) {
+  const judged = {down: [], degraded: [], drained: [], kept: [], healthy: [], failingHere: [], complete: Boolean(listing) && !listing.unlisted};
+  if (frozenSince !== undefined) {
+    const fails = (value, labels) => value === 0 && !proxy.value("gatehouse_proxy_service_drained", labels);
+    const failingHere = [...new Set(labelsWhere(proxy, "gatehouse_proxy_service_healthy", fails).map(({service}) => service))];
+    const hasServices = listing?.instances.length > 0 || proxy?.latest.has("gatehouse_proxy_service_healthy");
+    return {...judged, failingHere, unknownSince: hasServices ? frozenSince : undefined};
   }
-  const down = new Set(lost?.unserved), degraded = [], healthy = [];
-  for (const [service, found] of states) {
+  const down = new Set(lost?.unserved), kept = keptServices(proxy);
+  for (const [service, found] of statesByService(listing?.instances ?? [])) {
     if (down.has(service)) continue;
-    if (found.has("healthy")) (found.has("failing") ? degraded : healthy).push(service);
+    if (found.has("healthy")) judged[found.has("failing") ? "degraded" : "healthy"].push(service);
     else if (found.has("failing")) down.add(service);
+    else judged.drained.push(service);
   }
-  const complete = Boolean(listing) && !listing.unlisted;
-  if (!complete && down.size === 0) {
-    for (const {labels, value} of proxy?.latest.get("gatehouse_proxy_service_cluster_instances") ?? []) if (value === 0) down.add(labels.service);
+  if (!judged.complete && down.size === 0) {
+    for (const {service} of labelsWhere(proxy, "gatehouse_proxy_service_cluster_instances", (value) => value === 0)) down.add(service);
   }
-  return {down: [...down], degraded, healthy, complete};
+  for (const service of down) judged[kept.has(service) ? "kept" : "down"].push(service);
+  return judged;
 }
 
 // A part of the sentence has `text`, and `fault` if it reports one, or `unproven` if it neither does nor proves health.
 function* memberParts(own, roster, proxy) {
   if (own?.hasLeader === false) yield {text: "No quorum", fault: true};
+  else if (own?.alarms.length) yield {text: "Writes are refused", fault: true};
   const endpoints = proxy?.latest.get("gatehouse_proxy_upstream_healthy") ?? [];
   if (own && roster?.all.length) {
     // A proxy may know a member by several addresses, or not at all.
@@ -45,10 +64,15 @@ function* memberParts(own, roster, proxy) {
   }
 }
 
-function* serviceParts({down, degraded, healthy, complete}) {
-  if (down.length) yield {text: `${countOfNoun(down.length, "service")} down`, fault: true};
-  if (degraded.length) yield {text: `${countOfNoun(degraded.length, "service")} degraded`, fault: true};
-  if (healthy.length && !down.length && !degraded.length) yield {text: `${countOfNoun(healthy.length, "service")} ${complete ? "healthy" : "available"}`};
+function* serviceParts(services) {
+  const {healthy, complete, unknownSince} = services;
+  const faults = Object.entries({down: "down", degraded: "degraded", kept: "kept by this proxy", drained: "drained", failingHere: "failing on this host"})
+    .filter(([condition]) => services[condition].length);
+  for (const [condition, text] of faults) yield {text: `${countOfNoun(services[condition].length, "service")} ${text}`, fault: true};
+  if (healthy.length && faults.length === 0) yield {text: `${countOfNoun(healthy.length, "service")} ${complete ? "healthy" : "available"}`};
+  if (unknownSince !== undefined) {
+    yield {text: `the cluster's services unknown${unknownSince ? ` for ${formatAge(unknownSince)}` : ""}`, unproven: true};
+  }
 }
 
 function* bannerParts(banners) {

@@ -10,7 +10,7 @@ add_test(NAME ui/chromium
 # It measures how soon a leader change is seen.
 set_tests_properties(ui/chromium PROPERTIES TIMEOUT 300 LABELS ui SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 
-foreach(name banners header hosts keys scale verdict)
+foreach(name banners figures header hosts keys network scale verdict)
   add_test(NAME ui/${name}
     COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py
             --member $<TARGET_FILE:gatehouse-member> --proxy $<TARGET_FILE:gatehouse-proxy>)

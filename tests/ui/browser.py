@@ -30,7 +30,8 @@ def find():
 
 
 class Page:
-    """A page of /ui in a context of its own, and all that the browser complained about or asked for."""
+    """A page of /ui in a context of its own, and all that the browser complained about or asked for. `port` may also be an
+    address or an origin."""
 
     def __init__(self, browser, port, path="/ui", **context):
         self.context = browser.new_context(viewport={"width": 1280, "height": 900}, **context)
@@ -42,7 +43,7 @@ class Page:
         self.exceptions = []
         self.page.on("pageerror", lambda error: self.exceptions.append(str(error)))
         self.page.on("request", lambda request: self.requests.append(request.url))
-        self.origin = f"http://127.0.0.1:{port}"
+        self.origin = f"http://127.0.0.1:{port}" if isinstance(port, int) else port if "://" in port else f"http://{port}"
         self.answer = self.page.goto(f"{self.origin}{path}")
 
     def _on_console(self, message):
@@ -74,10 +75,15 @@ class Page:
         self.page.click(f"nav a[href$='/ui/{view}']")
 
     def sign_in(self, user: str, password: str) -> None:
-        self.page.fill("#user", user)
+        if self.page.input_value("#user") != user:
+            self.page.fill("#user", user)
         self.page.fill("#password", password)
         self.page.press("#password", "Enter")
         self.wait_for_text("#who", f"Signed in as {user}")
+
+    def sign_out(self) -> None:
+        with self.page.expect_navigation():
+            self.page.click("#sign-out")
 
     def overflowing_on_a_phone(self) -> list[str]:
         """Narrows the window, and returns the tags of the elements that then scroll sideways."""

@@ -2,7 +2,6 @@
 """The Keys view: folders, JSON, diffs and editing."""
 
 import base64
-import subprocess
 import urllib.parse
 from typing import Any
 
@@ -36,6 +35,122 @@ class Keys(UiCase):
     def save(self, page: browser.Page, outcome: str = "Saved", where: str = "#written") -> None:
         page.page.click("#save")
         page.wait_for_part(where, outcome)
+
+    def discard(self, page: browser.Page) -> None:
+        page.page.once("dialog", lambda dialog: dialog.accept())
+        page.page.click("#cancel")
+
+    def use_etcd(self) -> None:
+        self.cluster = self.enterContext(cluster.EtcdCluster(1, kind=cluster.ETCD_37, flags=["--bcrypt-cost=4"]))
+        self.port = self.proxy_for(self.cluster).port
+
+    def grant(self, lease: int, ttl_s: int = 600) -> None:
+        self.assertTrue(post(self.port, "/v3/lease/grant", {"ID": lease, "TTL": ttl_s}))
+
+    def test_restore_in_front_of_etcd(self) -> None:
+        self.use_etcd()
+        self.grant(7)
+        page = self.open(self.port, "/ui/keys")
+        for value in (b"a\r\n\xff\x00", DOCUMENT.encode() % 1, b"", b"x" * 100_000):
+            put(self.port, "k", value)
+            put(self.port, "k", "newer", 7)
+            page.go("keys")
+            self.choose(page, "k")
+            page.wait_for_text("#value-text", "newer")
+            self.assertFalse(page.page.is_visible("#restore"))
+            page.page.locator("#versions button").nth(1).click()
+            page.page.click("#restore")
+            page.wait_for_part("#edit-note", "stays on lease 7")
+            self.save(page, "Restored")
+            self.assertEqual((base64.b64decode(self.pair("k").get("value", "")), self.pair("k")["lease"]), (value, "7"))
+        page.page.locator("#versions button").nth(1).click()
+        page.page.click("#restore")
+        put(self.port, "k", "theirs")
+        self.save(page, "Not restored", "#edit-status")
+        self.assertEqual(self.value("k"), "theirs")
+
+    def test_leases_in_front_of_etcd(self) -> None:
+        self.use_etcd()
+        self.grant(0xabc, 100)
+        for number in range(120):
+            put(self.port, f"/held/{number:03}", "", 0xabc)
+        page = self.open(self.port, "/ui/keys")
+        page.page.click("#list-leases")
+        page.page.click("#leases summary:text-is('120 keys')")
+        page.page.click("#leases button")
+        self.assertEqual(page.texts("#leases a"), [f"/held/{number:03}" for number in range(120)])
+        page.page.wait_for_timeout(3000)
+        left = int(post(self.port, "/v3/lease/timetolive", {"ID": 0xabc})["TTL"])
+        self.assertIn(int(page.text("#leases [data-ends-at]").split()[0]), range(left - 3, left + 2))
+        page.page.click("#leases a:text-is('/held/119')")
+        page.wait_for_part("#value-facts", " s of 100 s left")
+
+    def test_the_lease_that_is_shown_is_stored(self) -> None:
+        for lease in (7, 8):
+            self.grant(lease)
+        put(self.port, "k", "", 7)
+        page = self.open(self.port, "/ui/keys?key=k")
+        for lease, note in ((8, "The key stays on lease 8."), (0, "")):
+            self.edit(page, f"mine {lease}")
+            put(self.port, "k", "theirs", lease)
+            self.save(page, "Not saved", "#edit-status")
+            page.page.type("#edit-value", " ")
+            self.assertEqual(page.text("#edit-note"), note)
+            page.page.click("#overwrite")
+            page.wait_for_part("#value-text", f"mine {lease}")
+            self.assertEqual(int(self.pair("k").get("lease", 0)), lease)
+        put(self.port, "k", "", 7)
+        page.page.click("#new-key")
+        page.page.fill("#edit-key", "k")
+        self.save(page, "already exists", "#edit-status")
+        self.assertEqual(page.text("#edit-note"), "Overwriting takes the key off lease 7.")
+        page.page.click("#overwrite")
+        page.wait_for_part("#written", "Saved")
+        self.assertNotIn("lease", self.pair("k"))
+
+    def test_no_change_is_lost_or_made_by_accident(self) -> None:
+        revision = put(self.port, "k", "old")
+        page = self.open(self.port, "/ui/keys?key=k")
+        page.page.set_viewport_size({"width": 390, "height": 400})
+        self.edit(page, "new")
+        page.page.click("#cancel")  # the question is answered with no
+        self.assertEqual(page.page.input_value("#edit-value"), "new")
+        page.page.fill("#edit-value", "old")
+        self.save(page, "was not changed")
+        self.assertEqual(self.pair("k")["mod_revision"], revision)
+        self.edit(page, "new")
+        put(self.port, "k", "theirs")
+        self.save(page, "Not saved", "#edit-status")
+        self.assertLess(page.page.locator("#overwrite").bounding_box()["y"], 400)
+
+    def test_a_grant_on_a_range(self) -> None:
+        for key in ("/a/1", "/b/1", "/b/2", "/c", "/m"):
+            put(self.port, key)
+        enable_auth(self.port, {})
+        grant = {"name": "app", "perm": {"permType": "READ", "key": b64("/a/"), "range_end": b64("/m")}}
+        self.assertTrue(post(self.port, "/v3/auth/role/grant", grant, user="root:pw"))
+        page = self.open(self.port, "/ui/keys")
+        page.sign_in("app", "pw")
+        page.wait_for_part("#key-status", "Your roles include")
+        self.assertEqual(page.texts("#key-list li"), ["/a/1", "/b/1", "/b/2", "/c"])
+
+    def test_the_next_user_sees_nothing_of_the_last(self) -> None:
+        self.grant(0xabc)
+        put(self.port, "/secret/k", "hidden", 0xabc)
+        enable_auth(self.port, {})
+        page = self.open(self.port, "/ui/keys?prefix=/secret/&key=/secret/k")
+        page.sign_in("root", "pw")
+        page.page.click("#list-leases")
+        page.wait_for_part("#leases", "/secret/k")
+        self.edit(page, "draft")
+        page.page.click("#who")
+        self.assertFalse(page.page.is_editable("#user"))
+        page.page.once("dialog", lambda dialog: dialog.accept())
+        page.sign_out()
+        page.sign_in("app", "pw")
+        page.wait_for_part("#key-status", "You may not list")
+        fields = page.page.evaluate("[...document.querySelectorAll('input, textarea')].map(each => each.value).join()")
+        self.assertNotRegex(page.page.text_content("main") + fields + page.page.url, "secret|hidden|draft|abc")
 
     def test_untouched_bytes_and_the_lease_stay(self) -> None:
         values = ["a\r\nb\r\n", "\ufeffa\nb", "a\r\nb\nc\rd\r\r\n", "a\n\n", DOCUMENT % 1, "a\u00a0 \te\u0301\u2028\u202e😀\\x00 ", "a␍\r\n", "",
@@ -148,7 +263,7 @@ class Keys(UiCase):
         page = self.open(self.port, "/ui/keys?key=k")
         self.edit(page, "more")
         self.save(page, "database space exceeded", "#edit-status")
-        page.page.click("#cancel")
+        self.discard(page)
         page.page.click("#delete")
         self.save(page, "Deleted")
         self.assertIsNone(self.value("k"))
@@ -179,7 +294,7 @@ class Keys(UiCase):
             self.choose(page, name)
         self.edit(page, "new")
         self.save(page, "refused. etcdserver: permission denied", "#edit-status")
-        page.page.click("#cancel")
+        self.discard(page)
         page.go("keys")
         for name in ("/own/", "k"):
             self.choose(page, name)
@@ -193,21 +308,13 @@ class Keys(UiCase):
         self.assertEqual((self.value("/own/k"), self.value("/shared/k")), ("new", "old"))
 
     def test_below_a_path_of_nginx_in_a_namespace_of_etcd(self) -> None:
-        subprocess.run([cluster.ROOT / "examples/zero-downtime/unpack"], check=True)
         etcd = self.enterContext(cluster.EtcdCluster(1))
         self.port = self.proxy_for(etcd).port
         post(self.port, "/v3/lease/grant", {"ID": 7, "TTL": 600})
         for key in ("/team/a/k", "/other"):
             put(self.port, key, "", 7)
-        proxy, home, port = self.proxy_for(etcd, "--namespace=/team/"), self.scratch(), cluster.free_port()
-        paths = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        (home / "nginx.conf").write_text(f"""daemon off; master_process off; pid pid; events {{}}
-            http {{ access_log off; {paths} server {{ listen 127.0.0.1:{port}; location /etcd/ {{ proxy_pass {proxy.url}/; }} }} }}""")
-        nginx = cluster.Daemon("nginx", [cluster.ROOT / "build/nginx/usr/sbin/nginx", "-p", home, "-c", "nginx.conf", "-e", "stderr"], home)
-        nginx.spawn()
-        self.addCleanup(nginx.stop)
-        cluster.wait_for(lambda: cluster.http_get(port, "/etcd/version"), "nginx")
-        page = self.open(port, "/etcd/ui")
+        proxy = self.proxy_for(etcd, "--namespace=/team/")
+        page = self.open(self.nginx_for(proxy.url), "/etcd/ui")
         page.wait_for_text("#pulse", "live")
         page.go("keys")
         page.wait_for_text("#key-list", "a/ 1 key")

@@ -6,6 +6,7 @@
 import json
 import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -62,7 +63,22 @@ class UiCase(unittest.TestCase):
     def scratch(self) -> pathlib.Path:
         return pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="gatehouse-ui-")))
 
-    def open(self, port: int, path: str = "/ui", **context: object) -> browser.Page:
+    def nginx_for(self, url: str) -> int:
+        """The port of an nginx that serves `url` below /etcd/, as the manual configures it."""
+        subprocess.run([cluster.ROOT / "examples/zero-downtime/unpack"], check=True)
+        home, port = self.scratch(), cluster.free_port()
+        manual = (cluster.ROOT / "docs/reference/monitoring.md").read_text("utf-8")
+        location = manual.split("```nginx\n")[1].split("```")[0].replace("http://127.0.0.1:23790", url)
+        paths = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (home / "nginx.conf").write_text(f"""daemon off; master_process off; pid pid; events {{}}
+            http {{ access_log off; {paths} server {{ listen 127.0.0.1:{port}; {location} }} }}""")
+        nginx = cluster.Daemon("nginx", [cluster.ROOT / "build/nginx/usr/sbin/nginx", "-p", home, "-c", "nginx.conf", "-e", "stderr"], home)
+        nginx.spawn()
+        self.addCleanup(nginx.stop)
+        cluster.wait_for(lambda: cluster.http_get(port, "/etcd/version"), "nginx")
+        return port
+
+    def open(self, port: int | str, path: str = "/ui", **context: object) -> browser.Page:
         page = browser.Page(self.chromium, port, path, **context)
         self.addCleanup(page.close)
         self.addCleanup(lambda: self.assertEqual(page.exceptions, []))

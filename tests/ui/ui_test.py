@@ -271,18 +271,17 @@ class Ui(UiCase):
         page.go("cluster")
         page.wait_for_text("#leader", "m0")
         page.page.go_back()
-        with page.page.expect_navigation():
-            page.page.click("#sign-out")
+        page.sign_out()
         page.wait_for_text("#key-status", "Sign in to see the keys.")
         self.assertNotIn("window.hit", page.page.text_content("main"))
 
     def test_usage_is_for_root_only(self) -> None:
         page = self.open(self.locked_member(), "/ui/usage")
         page.sign_in("guest", "pw")
-        page.page.click("#du-form button")
+        page.page.click("#du-form .primary")
         for note in ("#top-note", "#du-note"):
             page.wait_for_text(note, "This requires the root role.")
-        page.page.click("#who")
+        page.sign_out()
         page.sign_in("root", "pw")
         page.page.select_option("#top-by", "users")
         page.wait_for_part("#top", "guest")
@@ -290,12 +289,19 @@ class Ui(UiCase):
     def test_space_by_prefix(self) -> None:
         put(self.proxy.port, "space/inner/a", "x" * 5000)
         page = self.open(self.proxy.port, "/ui/usage")
-        page.wait_for_part("#top", "127.0.0.1")
+        page.wait_for_part("#top", "chromium (pid ")
+        page.page.select_option("#top-scope", "cluster")
+        page.wait_for_part("#top", "127.0.0.1 (a proxy's own calls)")
         self.assertFalse([url for url in page.requests if "/usage/du" in url], "no scan without a click")
-        page.page.click("#du-form button")
+        page.page.click("#du-form .primary")
         page.page.click("#du a:text-is('space/')")
         page.wait_for_part("#du", "space/inner/")
         self.keep_screenshot(page, "usage")
+        page.page.reload()
+        self.assertEqual([page.page.input_value(each) for each in ("#top-scope", "#du-prefix")], ["cluster", "space/"])
+        page.page.click("#du-form .primary")
+        page.page.click("#du-up")
+        page.page.locator("#du a:text-is('space/')").wait_for()
         self.assertEqual(page.errors, [])
 
     def test_views_have_urls(self) -> None:
@@ -316,7 +322,7 @@ class Ui(UiCase):
         page = self.open(port, "/ui/keys")
         page.page.click("#list-leases")
         page.page.click("#leases a:text-is('history/a&b')")
-        page.wait_for_part("#value-facts", "of 60 min left")
+        page.wait_for_part("#value-facts", "59 min of 60 min left")
         page.page.click("#older")
         page.wait_for_part("#history-note", "all versions")
         self.assertEqual(page.page.locator("#versions button").all_text_contents()[::-1],

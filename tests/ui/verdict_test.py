@@ -1,11 +1,11 @@
 #!/usr/bin/env tests/python
-"""The verdict that opens the page, and what the page says that a proxy saves."""
+"""The verdict that opens the page."""
 
 import itertools
 import json
+import socket
 
-from tests.e2e.support import RestWatch
-from tests.lib import cluster
+from tests.lib import certificates, cluster, dns_message
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64
 from tests.ui import browser
@@ -32,10 +32,15 @@ class Verdict(UiCase):
 
         put(proxy.port, "/skydns/local/cluster/web/a", json.dumps({"host": "10.0.0.2"}))
         report("old/a", "drained")
+        self.expect(page, "3 of 3 members healthy, 1 service drained", "warn")
+        post(proxy.port, "/v3/kv/deleterange", {"key": b64("/skydns-status/local/cluster/old/a")})
         self.expect(page, "3 of 3 members healthy, 1 service healthy", "good")
         self.keep_screenshot(page, f"{name}-healthy")
         report("web/b", "failing")
         self.expect(page, "3 of 3 members healthy, 1 service degraded", "warn")
+        filtered = self.open(proxy.port, "/ui/services?filter=degraded")
+        filtered.wait_for_part("#groups", "web.cluster.local")
+        filtered.close()
         report("web/b", "drained")
         report("db/a", "failing")
         self.expect(page, "3 of 3 members healthy, 1 service down", "bad")
@@ -106,20 +111,69 @@ class Verdict(UiCase):
         page.wait_for_part("#latencies", "255 ms")
         self.expect(page, "1 of 1 member healthy", "good")
 
-    def test_what_the_proxy_saves(self) -> None:
-        proxy = self.proxy_for(self.members(), "--mirror=/app/", "--mirror-by-use=false")
-        put(proxy.port, "/app/a", "1")
-        wait_for(lambda: b'cache_serving{prefix="/app/"} 1' in cluster.http_get(proxy.port, "/proxy/metrics")[1], "the mirror")
-        for key in (*["/app/a"] * 9, "/other"):
-            self.addCleanup(RestWatch(proxy.port, key).close)
-        for _ in range(200):
-            post(proxy.port, "/v3/kv/range", {"key": b64("/app/a"), "serializable": True})
+    def test_one_member_with_a_smaller_quota(self) -> None:
+        members = self.members(3)
+        put(port_of(members[0]), "k", "x" * 900_000)
+        members[1].stop()
+        members[1].argv.append("--quota-backend-bytes=900000")
+        members[1].start()
+        for port in (port_of(members[0]), self.proxy_for(members).port):
+            page = self.open(port)
+            page.wait_for_part("#banners .bad", "Near quota on member m1")
+            for _ in range(5):
+                page.page.wait_for_event("response", lambda response: response.url.endswith("/status"))
+                self.assertRegex(page.text("#database"), " of 879 KiB$")
+        post(port_of(members[1]), "/v3/kv/put", {"key": b64("more")})
+        page.wait_for_part("#verdict.bad", "Writes are refused")
+        page.wait_for_part("#events", "Alarm NOSPACE was raised on m1")
+
+    def test_a_local_check_that_fails_during_an_outage(self) -> None:
+        members = self.members()
+        proxy = self.proxy_for(members, f"--dns-addr=127.0.0.1:{cluster.free_port()}", "--dns-zones=cluster.local")
+        application = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        for name, port in (("web", application.getsockname()[1]), ("db", proxy.port)):
+            self.assertTrue(post(proxy.port, "/local/services", {"name": name, "port": port, "check": {"fall": 1}}))
         page = self.open(proxy.port)
-        page.wait_for_text("#saved-watches-note", "10 watchers on 2 upstream watches")
-        self.assertEqual(page.text("#saved-watches"), "5.0")
-        share, _, from_memory, _, reads, *_ = page.texts("#savings dd")[0].split()
-        self.assertEqual(from_memory, "200")
-        self.assertAlmostEqual(float(share), 100 * 200 / int(reads), delta=0.1)  # the page reads too
+        self.expect(page, "1 of 1 member healthy, 2 services healthy", "good")
+        members[0].kill()
+        application.close()
+        page.wait_for_part("#verdict.bad", "1 service failing on this host, the cluster's services unknown for")
+        self.assertNotIn("services healthy", page.text("#verdict"))
+
+    def test_a_kept_service_is_not_down(self) -> None:
+        members, dns_port = self.members(), cluster.free_port()
+        reader = self.proxy_for(members, f"--dns-addr=127.0.0.1:{dns_port}", "--dns-zones=cluster.local")
+        host = self.proxy_for(members, "--services-ttl=3s")
+        self.assertTrue(post(host.port, "/local/services", {"name": "web", "port": reader.port, "keep-if-lost": "10m"}))
+
+        def resolves() -> bool:
+            return socket.inet_aton("127.0.0.1") in dns_message.ask(dns_port, dns_message.question("web.cluster.local"))
+
+        markers = {"key": b64("/skydns-status/"), "range_end": b64("/skydns-status0")}
+        wait_for(lambda: resolves() and "kvs" in post(reader.port, "/v3/kv/range", markers), "the record and its marker")
+        host.kill()
+        page = self.open(reader.port)
+        page.wait_for_part("#verdict", "1 service kept by this proxy")
+        self.assertTrue(resolves())
+        page.go("services")
+        page.wait_for_text("#groups .pill", "kept")
+
+    def test_the_user_of_a_certificate_is_not_asked_to_sign_in(self) -> None:
+        tls, key = certificates.make(self.scratch()), self.scratch() / "key"
+        key.write_text("k" * 32)
+        members = self.members(1, f"--auth-token=jwt,sign-method=HS256,priv-key={key}")
+        put(port_of(members[0]), "/app/k")
+        enable_auth(port_of(members[0]), {"/app/": "READ"})
+        proxy = self.proxy_for(members, f"--cert-file={tls.cert}", f"--key-file={tls.key}", f"--trusted-ca-file={tls.ca}", "--user=root:pw",
+                               f"--user-token-key={key}", "--user-token-method=HS256")
+        held, origin = certificates.make(self.scratch(), subject="/CN=app", authority=tls), f"https://{proxy.endpoint}"
+        page = self.open(origin, "/ui/usage", ignore_https_errors=True,
+                         client_certificates=[{"origin": origin, "certPath": str(held.cert), "keyPath": str(held.key)}])
+        page.wait_for_text("#who", "Signed in by certificate")
+        page.wait_for_text("#top-note", "This requires the root role.")
+        page.go("keys")
+        page.wait_for_part("#key-status", "You may not list all of these keys")
+        self.assertFalse(page.page.is_visible("#sign-in"))
 
 
 if __name__ == "__main__":
