@@ -98,8 +98,9 @@ def certificate_identifies_the_last_address(site):
         return [value_at(proxy) == value.encode(), f"\n{value}" in watch.log()]
 
     flags = f"--endpoints=https://{host.name}:2479", f"--cacert={authority.ca}", f"--cert={authority.cert}", f"--key={authority.key}"
+    open_to_all = [] if site.product.name == "etcd" else ["--client-cert-auth=false"]
     with serving("own", "first"):
-        proxy = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379", "--client-cert-auth=false",
+        proxy = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379", *open_to_all,
                             "--advertise-client-url=", f"--data-dir={site.lan.directory}/proxy", *flags)
         watch = site.launch("watch", client, site.product.tool, *flags, "watch", "cluster", "--rev=1")
         yield "the cluster forms", eventually(lambda: all(seen("first"))), True
