@@ -24,12 +24,12 @@ class Waiter {
       start([state = state_, result](T value) {
         const MutexLock lock(state->mutex);
         result->emplace(std::move(value));
-        state->changed.notify_all();
+        state->delivered.notify_all();
       });
     }
     MutexLock lock(state_->mutex);
-    state_->changed.wait_for(lock, std::chrono::milliseconds(timeout_ms),
-                             [&] { return result->has_value() || state_->canceled; });
+    state_->delivered.wait_for(lock, std::chrono::milliseconds(timeout_ms),
+                               [&] { return result->has_value() || state_->canceled; });
     if (result->has_value()) return std::move(**result);
     if (state_->canceled) return Status(StatusCode::kCanceled, what + ": canceled");
     return unavailable(what + ": no response in " + std::to_string(timeout_ms / 1000) + " s");
@@ -38,15 +38,16 @@ class Waiter {
   // Returns false if canceled.
   bool sleep(uint64_t duration_ms) {
     MutexLock lock(state_->mutex);
-    return !state_->changed.wait_for(lock, std::chrono::milliseconds(duration_ms),
-                                     [this] { return state_->canceled; });
+    return !state_->on_cancel.wait_for(lock, std::chrono::milliseconds(duration_ms),
+                                       [this] { return state_->canceled; });
   }
 
   // Ends all current and future waits.
   void cancel() {
     const MutexLock lock(state_->mutex);
     state_->canceled = true;
-    state_->changed.notify_all();
+    state_->delivered.notify_all();
+    state_->on_cancel.notify_all();
   }
 
   bool canceled() const {
@@ -57,7 +58,8 @@ class Waiter {
  private:
   struct State {
     Mutex mutex;  // guards `canceled` and the results
-    std::condition_variable changed;
+    std::condition_variable delivered;  // a result, or the cancellation
+    std::condition_variable on_cancel;  // separate, so that a result wakes no thread that sleeps
     bool canceled = false;
   };
   const std::shared_ptr<State> state_ = std::make_shared<State>();

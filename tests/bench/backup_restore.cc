@@ -71,6 +71,7 @@ class Day final : public Source {
   uint64_t random() override { return random_(); }
   Status catch_up() override { return {}; }
   Status commit_marker() override { return unavailable("not simulated"); }
+  uint64_t configured_id() const override { return 0; }
   uint64_t changes_hash(int64_t after, int64_t last) const override {
     return hash_changes(*database_->view(), after, last);
   }

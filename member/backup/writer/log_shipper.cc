@@ -82,7 +82,7 @@ Status LogShipper::join_or_start() {
   const std::string generation = generation_name(now_ms_, source_.random());
   Header head = make_header(last->point());
   head.complete_ms = member_.confirmed_ms;
-  head.configured_id = member_.configured_id;
+  head.configured_id = source_.configured_id();
   GATEHOUSE_RETURN_IF_ERROR(
       target_.put(head_path(generation), encode_object(Kind::kHead, head, member_.description)));
   join(generation, head);
@@ -241,7 +241,7 @@ Status LogShipper::write_head(const std::string& path) {
   const bool first = path == head_path(state_.generation);
   Header head = make_header(state_.shipped);
   head.complete_ms = unshipped_since_ms();
-  head.configured_id = member_.configured_id;
+  head.configured_id = source_.configured_id();
   if (!first) {
     head.after = first_head_.last;
     head.slot = first_head_.slot;

@@ -232,8 +232,11 @@ class ThreadedService final : public Service, private Source {
             .member_ids = std::move(ids),
             .history = cluster.history(),
             .description = deps_->description,
-            .confirmed_ms = confirmed,
-            .configured_id = deps_->configured_id(*members)};
+            .confirmed_ms = confirmed};
+  }
+
+  uint64_t configured_id() const override {
+    return deps_->configured_id(*deps_->state.cluster.members());
   }
 
   uint64_t now_ms() const override { return wall_clock_ms(); }

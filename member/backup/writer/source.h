@@ -25,12 +25,12 @@ struct MemberState {
   etcd::History history;
   std::string description;    // its name and client URLs, which tell copies of a volume apart
   uint64_t confirmed_ms = 0;  // applied_index includes all that was committed before this time
-  uint64_t configured_id = 0;  // see Header
 };
 
 class Source {
  public:
   virtual MemberState member() const = 0;
+  virtual uint64_t configured_id() const = 0;  // see Header
   virtual uint64_t now_ms() const = 0;     // wall clock
   virtual uint64_t steady_ms() const = 0;  // monotonic clock
   // Returns early when the member stops.

@@ -40,6 +40,7 @@ struct FakeMember final : Source {
     apply("marker" + std::to_string(salt));
     return {};
   }
+  uint64_t configured_id() const override { return 0; }
   uint64_t changes_hash(int64_t, int64_t) const override { return 0; }
 
   MemberState state;
