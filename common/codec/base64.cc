@@ -24,14 +24,14 @@ Status illegal_character(std::string_view text, Base64Alphabet alphabet) {
 // The leading groups of four digits, by Nettle's table: its own loop makes a call for each digit,
 // which is 6 % of a put by REST. Returns how many groups.
 size_t decode_whole_groups(const signed char* table, std::string_view text, uint8_t* out) {
+  const auto* in = reinterpret_cast<const uint8_t*>(text.data());
   size_t groups = 0;
-  for (; text.size() >= 4; text.remove_prefix(4), ++groups) {
-    const auto digit = [&](size_t at) { return table[static_cast<uint8_t>(text[at])]; };
-    const int bits = digit(0) << 18 | digit(1) << 12 | digit(2) << 6 | digit(3);
+  for (; groups < text.size() / 4; ++groups, in += 4, out += 3) {
+    const int bits = table[in[0]] << 18 | table[in[1]] << 12 | table[in[2]] << 6 | table[in[3]];
     if (bits < 0) break;  // what is no digit is negative in the table
-    *out++ = static_cast<uint8_t>(bits >> 16);
-    *out++ = static_cast<uint8_t>(bits >> 8);
-    *out++ = static_cast<uint8_t>(bits);
+    out[0] = static_cast<uint8_t>(bits >> 16);
+    out[1] = static_cast<uint8_t>(bits >> 8);
+    out[2] = static_cast<uint8_t>(bits);
   }
   return groups;
 }

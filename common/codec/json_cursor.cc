@@ -1,6 +1,5 @@
 #include "common/codec/json_cursor.h"
 
-#include <array>
 #include <cstdint>
 
 #include "common/base/ascii.h"
@@ -13,12 +12,23 @@ namespace {
 bool is_space(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-// What stands for itself within a string.
-constexpr std::array<bool, 256> kPlain = [] {
-  std::array<bool, 256> all{};
-  for (size_t c = 0x20; c < all.size(); ++c) all[c] = c != '"' && c != '\\';
-  return all;
-}();
+// Whether a byte stands for itself within a string.
+bool is_plain(char c) { return static_cast<uint8_t>(c) >= 0x20 && c != '"' && c != '\\'; }
+
+// The number of such bytes at the front of `text`, which may be megabytes of base64.
+size_t plain_prefix(std::string_view text) {
+  constexpr size_t kBlock = 32;
+  const char* const data = text.data();
+  size_t size = 0;
+  for (; size + kBlock <= text.size(); size += kBlock) {
+    // Compilers vectorize a loop that has a fixed length and no exit.
+    uint8_t plain = 0;
+    for (size_t i = 0; i < kBlock; ++i) plain += static_cast<uint8_t>(is_plain(data[size + i]));
+    if (plain != kBlock) break;
+  }
+  while (size < text.size() && is_plain(data[size])) ++size;
+  return size;
+}
 
 // The value of the four hex digits at the front of `text`, or -1.
 int hex4(std::string_view text) {
@@ -132,16 +142,14 @@ bool JsonCursor::read_string(JsonString& out) {
   const size_t begin = at_;
   out.escaped = false;
   for (;;) {
-    size_t at = at_;  // a local, for the loop that runs over megabytes of base64
-    while (at < text_.size() && kPlain[static_cast<unsigned char>(text_[at])]) ++at;
-    at_ = at;
-    if (at == text_.size()) break;
-    if (text_[at] == '"') {
-      out.raw = text_.substr(begin, at - begin);
+    at_ += plain_prefix(text_.substr(at_));
+    if (at_ == text_.size()) break;
+    if (text_[at_] == '"') {
+      out.raw = text_.substr(begin, at_ - begin);
       ++at_;
       return true;
     }
-    if (text_[at] != '\\') return fail("control character in a string");
+    if (text_[at_] != '\\') return fail("control character in a string");
     ++at_;
     out.escaped = true;
     if (!read_escape()) return false;

@@ -210,6 +210,9 @@ Answer redirect(const http::RequestHead& head, std::string_view path) {
 std::optional<Answer> redirect_to_clean_path(const http::RequestHead& head) {
   const std::string_view path = path_of(head);
   if (head.method == "CONNECT" || !path.starts_with('/')) return std::nullopt;
+  if (path.find("//") == std::string_view::npos && path.find("/.") == std::string_view::npos) {
+    return std::nullopt;
+  }
   std::string clean = clean_path(path);
   if (path.ends_with('/') && clean != "/") clean += '/';
   if (clean == path) return std::nullopt;

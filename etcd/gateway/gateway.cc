@@ -25,12 +25,8 @@ namespace {
 
 transcode::Headers fields_of(const http::RequestHead& head) {
   transcode::Headers fields;
-  fields.reserve(head.headers.size() + 1);
+  fields.reserve(head.headers.size());
   for (const auto field : head.headers) fields.emplace_back(field.name, field.value);
-  // HTTP/1 says it in a field, HTTP/2 in a pseudo-header; the mapping wants the field.
-  if (!head.authority.empty() && !head.headers.get("host")) {
-    fields.emplace_back("host", head.authority);
-  }
   return fields;
 }
 

@@ -14,35 +14,6 @@ constexpr std::string_view kMetadataPrefix = "grpc-metadata-";
 constexpr std::string_view kBinarySuffix = "-bin";
 constexpr size_t kMaxRepeatedBytes = 4096;
 
-// Forwarded as grpcgateway-<name>: the permanent headers of RFC 4229 that etcd's gateway knows.
-constexpr std::string_view kStandard[] = {
-    "accept",
-    "accept-charset",
-    "accept-language",
-    "accept-ranges",
-    "authorization",
-    "cache-control",
-    "content-type",
-    "cookie",
-    "date",
-    "expect",
-    "from",
-    "host",
-    "if-match",
-    "if-modified-since",
-    "if-none-match",
-    "if-range",
-    "if-schedule-tag-match",
-    "if-unmodified-since",
-    "max-forwards",
-    "origin",
-    "pragma",
-    "referer",
-    "user-agent",
-    "via",
-    "warning",
-};
-
 // Names a client may not smuggle into the call through Grpc-Metadata-<X>: HTTP/2 forbids them or
 // gRPC gives them a meaning of its own.
 constexpr std::string_view kReserved[] = {
@@ -129,8 +100,6 @@ Result<std::chrono::nanoseconds> parse_grpc_timeout(std::string_view text) {
 Result<CallHeaders> call_headers(const Headers& http, std::string_view peer_ip) {
   CallHeaders call;
   std::string forwarded_for;
-  std::string forwarded_host;
-  std::string host;
   std::string token;
   bool has_token = false;
 
@@ -138,10 +107,6 @@ Result<CallHeaders> call_headers(const Headers& http, std::string_view peer_ip) 
     std::string name = ascii::lower(http_name);
     if (name == "x-forwarded-for") {
       forwarded_for = joined(std::move(forwarded_for), value);
-      continue;
-    }
-    if (name == "x-forwarded-host") {
-      if (forwarded_host.empty()) forwarded_host = value;
       continue;
     }
     if (name == "grpc-timeout" && !call.timeout && !value.empty()) {
@@ -166,28 +131,21 @@ Result<CallHeaders> call_headers(const Headers& http, std::string_view peer_ip) 
       }
       continue;
     }
-    if ((name == "traceparent" || name == "tracestate") && is_metadata_text(value)) {
-      call.metadata.emplace_back(std::move(name), value);
-      continue;
-    }
-    if (!contains(kStandard, name) || !is_metadata_text(value)) continue;
-    if (name == "host") host = value;
-    if (name == "authorization") {
+    if (name == "authorization" && is_metadata_text(value)) {
       if (token.empty()) token = bearer_token(value);
-      // Three copies of a long token would exceed the member's limit on headers. "token" has
+      // Two copies of a long token would exceed the member's limit on headers. "token" has
       // precedence, so it is the one to keep.
-      const bool once = value.size() > kMaxRepeatedBytes;
-      if (!once || token.empty()) call.metadata.emplace_back("authorization", value);
-      if (once) continue;
+      if (value.size() <= kMaxRepeatedBytes || token.empty()) {
+        call.metadata.emplace_back(std::move(name), value);
+      }
+    } else if (name == "accept" && is_metadata_text(value)) {
+      call.metadata.emplace_back("grpcgateway-accept", value);
+    } else if ((name == "traceparent" || name == "tracestate") && is_metadata_text(value)) {
+      call.metadata.emplace_back(std::move(name), value);
     }
-    call.metadata.emplace_back("grpcgateway-" + name, value);
   }
 
   if (!token.empty() && !has_token) call.metadata.emplace_back("token", std::move(token));
-  if (forwarded_host.empty()) forwarded_host = std::move(host);
-  if (!forwarded_host.empty() && is_metadata_text(forwarded_host)) {
-    call.metadata.emplace_back("x-forwarded-host", std::move(forwarded_host));
-  }
   forwarded_for = joined(std::move(forwarded_for), peer_ip);
   if (!forwarded_for.empty() && is_metadata_text(forwarded_for)) {
     call.metadata.emplace_back("x-forwarded-for", std::move(forwarded_for));

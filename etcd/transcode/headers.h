@@ -25,8 +25,9 @@ struct CallHeaders {
 //   Authorization            authorization, as it is; and `token` for "Bearer <token>", which 3.4
 //                            members want. A value over 4 KiB is sent under one name only
 //   Grpc-Metadata-<X>        <x>; base64-decoded where it ends in -Bin
-//   Accept, Cookie, …        grpcgateway-<name>
-//   X-Forwarded-For, -Host   with `peer_ip` appended, or the Host header
+//   Accept                   grpcgateway-accept, by which a member recognizes a gateway's call.
+//                            etcd's gateway copies more headers this way, but nothing reads them
+//   X-Forwarded-For          the same, with `peer_ip` appended
 //   Traceparent, Tracestate  the same (etcd drops them)
 //   Grpc-Timeout             the deadline
 // All else is dropped, and so is metadata that gRPC reserves or cannot carry. `peer_ip` may be

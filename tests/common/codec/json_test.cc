@@ -2,6 +2,7 @@
 
 #include <cmath>
 
+#include "common/codec/json_cursor.h"
 #include "common/codec/json_string.h"
 #include "common/codec/json_writer.h"
 
@@ -18,6 +19,26 @@ TEST(JsonString, EscapesInEachStyle) {
   EXPECT_EQ(escaped(JsonEscaping::kGo), shared + "\\b\\f|\\u003c\\u003e\\u0026|\\u2028\u00e9|\x7f");
   EXPECT_EQ(escaped(JsonEscaping::kMinimal), shared + "\\u0008\\u000c|<>&|\u2028\u00e9|\x7f");
   EXPECT_EQ(escaped(JsonEscaping::kLog), shared + "\\u0008\\u000c|<>&|\u2028\u00e9|\\u007f");
+}
+
+TEST(JsonCursor, FindsASpecialByteAtEveryPositionOfALongString) {
+  for (size_t position = 0; position < 100; ++position) {
+    const auto text_with = [position](std::string_view special) {
+      return std::string(100, '\xe9').insert(position, special).insert(0, "\"") + '"';
+    };
+    JsonString read;
+    const std::string quote = text_with("\"");
+    ASSERT_TRUE(JsonCursor(quote).read_string(read));
+    EXPECT_EQ(read.raw.size(), position);
+    EXPECT_FALSE(read.escaped);
+
+    const std::string escape = text_with("\\\"");
+    ASSERT_TRUE(JsonCursor(escape).read_string(read));
+    EXPECT_EQ(read.raw.size(), 102U);
+    EXPECT_TRUE(read.escaped);
+
+    EXPECT_FALSE(JsonCursor(text_with("\x1f")).read_string(read)) << position;
+  }
 }
 
 TEST(JsonWriter, WritesEveryKindOfValue) {

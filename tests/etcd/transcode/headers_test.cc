@@ -20,21 +20,16 @@ Headers metadata(const Headers& http, std::string_view peer_ip = "") {
 
 TEST(CallHeaders, AuthorizationGoesVerbatim) {
   EXPECT_THAT(metadata({{"Authorization", "jWEJmOoUHbhBPuxJ.18"}}),
-              UnorderedElementsAre(Pair("authorization", "jWEJmOoUHbhBPuxJ.18"),
-                                   Pair("grpcgateway-authorization", "jWEJmOoUHbhBPuxJ.18")));
+              ElementsAre(Pair("authorization", "jWEJmOoUHbhBPuxJ.18")));
 }
 
 TEST(CallHeaders, ABearerTokenIsAlsoTheToken) {
   for (const char* value : {"Bearer abc.1", "bearer abc.1", "BEARER   abc.1"}) {
-    EXPECT_THAT(
-        metadata({{"authorization", value}}),
-        UnorderedElementsAre(Pair("authorization", value), Pair("grpcgateway-authorization", value),
-                             Pair("token", "abc.1")));
+    EXPECT_THAT(metadata({{"authorization", value}}),
+                UnorderedElementsAre(Pair("authorization", value), Pair("token", "abc.1")));
   }
   for (const char* value : {"Bearer", "Bearer ", "Bearer   ", "Bearerabc", "Basic abc", ""}) {
-    EXPECT_THAT(metadata({{"Authorization", value}}),
-                UnorderedElementsAre(Pair("authorization", value),
-                                     Pair("grpcgateway-authorization", value)));
+    EXPECT_THAT(metadata({{"Authorization", value}}), ElementsAre(Pair("authorization", value)));
   }
 }
 
@@ -43,7 +38,6 @@ TEST(CallHeaders, ATokenGivenOpenlyWins) {
        {Headers{{"Authorization", "Bearer a"}, {"Grpc-Metadata-Token", "b"}},
         Headers{{"Grpc-Metadata-Token", "b"}, {"Authorization", "Bearer a"}}}) {
     EXPECT_THAT(metadata(http), UnorderedElementsAre(Pair("authorization", "Bearer a"),
-                                                     Pair("grpcgateway-authorization", "Bearer a"),
                                                      Pair("token", "b")));
   }
 }
@@ -65,26 +59,18 @@ TEST(CallHeaders, BinaryMetadataIsDecoded) {
             "invalid binary header Grpc-Metadata-X-Bin: base64: illegal character at offset 0");
 }
 
-TEST(CallHeaders, StandardHeadersGetThePrefix) {
-  const char* names[] = {"Accept",        "Accept-Charset", "Accept-Language",
-                         "Accept-Ranges", "Cache-Control",  "Content-Type",
-                         "Cookie",        "Date",           "Expect",
-                         "From",          "If-Match",       "If-Modified-Since",
-                         "If-None-Match", "If-Range",       "If-Unmodified-Since",
-                         "Max-Forwards",  "Origin",         "Pragma",
-                         "Referer",       "User-Agent",     "Via",
-                         "Warning"};
-  for (const char* name : names) {
-    std::string lower = name;
-    for (char& c : lower) c = static_cast<char>(std::tolower(c));
-    EXPECT_THAT(metadata({{name, "v"}}), ElementsAre(Pair("grpcgateway-" + lower, "v"))) << name;
-  }
+TEST(CallHeaders, AcceptMarksTheCallAsAGateways) {
+  EXPECT_THAT(metadata({{"Accept", "*/*"}}), ElementsAre(Pair("grpcgateway-accept", "*/*")));
 }
 
 TEST(CallHeaders, OthersAreDropped) {
   EXPECT_THAT(metadata({{"Content-Length", "5"},
                         {"Connection", "close"},
                         {"X-Custom", "1"},
+                        {"Cookie", "session=secret"},
+                        {"Host", "etcd:2379"},
+                        {"User-Agent", "curl"},
+                        {"X-Forwarded-Host", "public"},
                         {"token", "t"},
                         {"hasleader", "true"},
                         {"TE", "trailers"},
@@ -114,12 +100,6 @@ TEST(CallHeaders, Forwarded) {
       ElementsAre(Pair("x-forwarded-for", "1.1.1.1, 2.2.2.2, 10.0.0.9")));
   EXPECT_THAT(metadata({{"X-Forwarded-For", "1.1.1.1"}}),
               ElementsAre(Pair("x-forwarded-for", "1.1.1.1")));
-  EXPECT_THAT(metadata({{"Host", "etcd:2379"}}),
-              UnorderedElementsAre(Pair("grpcgateway-host", "etcd:2379"),
-                                   Pair("x-forwarded-host", "etcd:2379")));
-  EXPECT_THAT(metadata({{"Host", "etcd:2379"}, {"X-Forwarded-Host", "public"}}),
-              UnorderedElementsAre(Pair("grpcgateway-host", "etcd:2379"),
-                                   Pair("x-forwarded-host", "public")));
 }
 
 TEST(CallHeaders, Timeout) {
