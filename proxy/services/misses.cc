@@ -38,10 +38,9 @@ Misses::Misses(upstream::Upstream& upstream, std::string_view path, UpstreamLimi
 
 Misses::~Misses() { CHECK(flights_.empty()); }
 
-bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool may_join,
-                 Waiter& waiter) {
+bool Misses::ask(rpc::Metadata metadata, std::string_view request, bool may_join, Waiter& waiter) {
   if (waiter.wait_for_ready() && waiter.deadline_ms() && upstream_.holds_calls()) {
-    return join(unique_key(), metadata, request, may_join, waiter, waiter.deadline_ms());
+    return join(unique_key(), std::move(metadata), request, may_join, waiter, waiter.deadline_ms());
   }
   std::string key = waiter.accepts_large() ? "L" : "W";
   key += waiter.wait_for_ready() ? 'W' : 'F';
@@ -51,18 +50,18 @@ bool Misses::ask(const rpc::Metadata& metadata, std::string_view request, bool m
     append_part(key, name);
     append_part(key, value);
   }
-  return join(std::move(key), metadata, request, may_join, waiter);
+  return join(std::move(key), std::move(metadata), request, may_join, waiter);
 }
 
-bool Misses::join(std::string key, const rpc::Metadata& metadata, std::string_view request,
-                  bool may_join, Waiter& waiter, std::optional<uint64_t> deadline_ms) {
+bool Misses::join(std::string key, rpc::Metadata metadata, std::string_view request, bool may_join,
+                  Waiter& waiter, std::optional<uint64_t> deadline_ms) {
   std::unique_ptr<Flight>& slot = flights_[key];
   const bool found = slot != nullptr;
   if (!found) {
     slot = std::make_unique<Flight>();
     slot->key = std::move(key);
     slot->request.assign(request);
-    slot->metadata = metadata;
+    slot->metadata = std::move(metadata);
   }
   Flight& flight = *slot;
   waiter.flight_ = &flight;

@@ -76,12 +76,12 @@ class Misses {
   ~Misses();
 
   // `metadata` goes with the request. Returns whether an upstream call was shared.
-  bool ask(const rpc::Metadata& metadata, std::string_view request, bool may_join, Waiter& waiter);
+  bool ask(rpc::Metadata metadata, std::string_view request, bool may_join, Waiter& waiter);
   void cancel(Waiter& waiter);
 
  private:
   friend class Waiter;
-  bool join(std::string key, const rpc::Metadata& metadata, std::string_view request, bool may_join,
+  bool join(std::string key, rpc::Metadata metadata, std::string_view request, bool may_join,
             Waiter& waiter, std::optional<uint64_t> deadline_ms = std::nullopt);
   void start(Flight& flight, std::optional<uint64_t> deadline_ms = std::nullopt);
   void on_answer(Flight& flight, MemberCall::Answer& answer);

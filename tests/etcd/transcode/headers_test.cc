@@ -37,8 +37,8 @@ TEST(CallHeaders, ATokenGivenOpenlyWins) {
   for (const Headers& http :
        {Headers{{"Authorization", "Bearer a"}, {"Grpc-Metadata-Token", "b"}},
         Headers{{"Grpc-Metadata-Token", "b"}, {"Authorization", "Bearer a"}}}) {
-    EXPECT_THAT(metadata(http), UnorderedElementsAre(Pair("authorization", "Bearer a"),
-                                                     Pair("token", "b")));
+    EXPECT_THAT(metadata(http),
+                UnorderedElementsAre(Pair("authorization", "Bearer a"), Pair("token", "b")));
   }
 }
 
