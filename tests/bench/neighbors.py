@@ -2,6 +2,7 @@
 """What one heavy client costs the others, through a proxy with default flags and directly. Fails if a target is missed.
 
 Each figure comes from one run of a case of tests/clients/neighbors_test.py, on a new cluster of three. Rows share their runs.
+--rounds and --seconds are ignored.
 """
 
 import argparse
@@ -18,6 +19,8 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
+from tests.bench import publish
+from tests.bench import side_by_side as bench
 from tests.clients import restart_test, support
 from tests.clients.drivers import CallError
 from tests.clients.neighbor_cases import FIXED, WRITE_CAPACITY, Case
@@ -145,8 +148,8 @@ def show(figure: Figure | None) -> str:
     return f"{figure.value:{'.0f' if figure.value >= 100 else '.3g'}}" + (f" ({figure.note})" if figure.note else "")
 
 
-def report(name: str, row: Row, runs: Runs) -> bool:
-    """Prints a row, and returns whether its target is met."""
+def report(name: str, row: Row, runs: Runs, table: list[str]) -> bool:
+    """Prints a row, adds its figures to `table`, and returns whether its target is met."""
     standard = row.relative_to and (row.relative_to if runs.options.baseline else "direct")
     direct = row.measure(runs, "direct") if standard == "direct" or not runs.options.no_direct else None
     proxied = row.measure(runs, "proxy")
@@ -158,14 +161,15 @@ def report(name: str, row: Row, runs: Runs) -> bool:
         judged = judged / divisor.value if divisor.value else math.inf
         target += f" x {standard}; is {judged:.2f}"
     met = row.at_least <= judged <= row.at_most
-    print(f"| {name} | {row.unit} | {show(direct)} | {show(proxied)} | {target} | {'met' if met else 'MISSED'} |", flush=True)
+    table.append(f"| {name} | {row.unit} | {show(direct)} | {show(proxied)} |")
+    print(f"{table[-1]} {target} | {'met' if met else 'MISSED'} |", flush=True)
     return met
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=f"names or patterns, such as 'p99-*' or '*-3x': {', '.join(ROWS)}")
-    parser.add_argument("--proxy", type=os.path.abspath, help="the proxy program (default: that of the release build)")
+    parser.add_argument("--proxy", type=os.path.abspath, help="the proxy program (default: that of --bin)")
     parser.add_argument("--member", default=cluster.ETCD_37, help="a kind (tests/lib/cluster.py) or a program (default: %(default)s)")
     parser.add_argument("--baseline", type=os.path.abspath, metavar="PROXY",
                         help="a proxy without a queue, with which the rate-* rows compare (default: a direct connection)")
@@ -173,20 +177,25 @@ def main() -> int:
     parser.add_argument("--recovery-limit", type=int, default=3, metavar="SECONDS",
                         help="how long to wait for writes to work again (default: %(default)s)")
     parser.add_argument("--verbose", action="store_true", help="print each run's case, errors and other figures")
+    bench.add_options(parser)
     options = parser.parse_args()
+    options.proxy = bench.measured(options.proxy) if options.proxy else bench.shipped(options, "gatehouse-proxy")
     for pattern in options.rows:
         if not fnmatch.filter(ROWS, pattern):
             parser.error(f"no row matches {pattern}")
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     runs, missed = Runs(options), 0
+    table = ["| Row | Unit | Direct | Proxy |", "|---|---|---:|---:|"]
     print("| Row | Unit | Direct | Proxy | Target | |\n|---|---|---:|---:|---|---|", flush=True)
     for name in dict.fromkeys(name for pattern in options.rows or ["*"] for name in fnmatch.filter(ROWS, pattern)):
         try:
-            missed += not report(name, ROWS[name], runs)
+            missed += not report(name, ROWS[name], runs, table)
         except (AssertionError, OSError, CallError, cluster.StartError) as error:
             missed += 1
             print(f"| {name} | | | | | FAILED: {support.describe(error)} |", flush=True)
+    if options.record:
+        bench.finish(publish.NEIGHBOR, [f"single runs; three members of {options.member}; 12 bystanders"], table, write=True)
     return 1 if missed else 0
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Copies selected figures from results.md into docs/reference/performance.md, its chart and the README.
+"""Copies selected figures from results.md into docs/reference/performance.md, the README and their charts.
 
 A page marks each table with <!-- generated: NAME --> and <!-- end -->; the text outside the markers is left alone.
 """
@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = "tests/bench/results.md"
 PAGES = ("README.md", "docs/reference/performance.md")
-CHART = "docs/images/throughput.svg"
+CHARTS = ("docs/images/throughput.svg", "docs/images/bystander.svg")
 MISSING = "not measured"
 
 ONE, THREE, MIRRORS = "One member beside stock etcd", "Three members beside stock etcd", "Mirrors beside stock etcd"
@@ -23,7 +23,9 @@ WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 CACHING, DNS = "Caching without configuration", "DNS under dnsperf"
-DISTANCE = "Distant members"
+DISTANCE, NEIGHBOR = "Distant members", "A heavy neighbor"
+# What the neighbor sends, by the name of its case in neighbors.py.
+FLOODS = {"puts": "Small writes", "lists": "Large lists", "sorted-lists": "Sorted lists", "logins": "Logins"}
 # The sections whose tables are published unchanged, by the name in the marker.
 COPIED = {"kubernetes": KUBERNETES, "fleet": "Fleet", "large_fleet": "Large fleet", "lost_host": "Lost host", "dns": DNS,
           "backup": "Recovery point"}
@@ -206,6 +208,14 @@ def writes(results: Results) -> str:
     return table(["Workload", "Gatehouse, per second", "etcd, per second", "p99 latency, ms", "CPU per operation, µs"], rows)
 
 
+def neighbor(results: Results) -> str:
+    def both(row: str) -> str:
+        return " / ".join(results.figure((row, NEIGHBOR, row), 0, column) for column in (1, 2))
+
+    return table(["The neighbor sends", "A bystander's p99 latency, s", "Bystanders that lose their lease, of 12"],
+                 [[label, both(f"p99-{case}"), both(f"leases-{case}")] for case, label in FLOODS.items()])
+
+
 def sources(results: Results) -> str:
     """The commit, date and machine of the runs. There is one line unless parts were recorded separately."""
     runs = re.findall(r"(?m)^- `tests/bench/.*`, ([\d-]+), programs built from (.*), scripts.*\n- (.*), Linux", "".join(results.sections.values()))
@@ -223,6 +233,7 @@ def tables(results: Results) -> dict[str, str]:
         "proxy_summary": proxy_summary(results),
         "proxy": default_flags(results),
         "distance": distance(results),
+        "neighbor": neighbor(results),
         "writes": writes(results),
         "caching": caching(results),
         "sources": sources(results),
@@ -235,7 +246,7 @@ def tables(results: Results) -> dict[str, str]:
     }
 
 
-def chart(results: Results) -> Iterator[str]:
+def throughput_chart(results: Results) -> Iterator[str]:
     ratios = {load[0]: float(text) for load in MEMBER_LOADS if (text := results.figure(load, 2, 1)) != MISSING}
     left, top, step = 250, 44, 24
     bottom = top + step * len(ratios)
@@ -252,6 +263,23 @@ def chart(results: Results) -> Iterator[str]:
     yield f'<text x="{left + unit:.0f}" y="{bottom + 16}" text-anchor="middle">etcd = 1</text></g></svg>'
 
 
+def bystander_chart(results: Results) -> Iterator[str]:
+    floods = {label: [float(cell) for cell in row[1:]] for case, label in FLOODS.items() for row in results.rows(NEIGHBOR, f"p99-{case}")}
+    routes = (("directly", "#c9604f"), ("through the proxy", "#5b9be0"))
+    left, top, step = 130, 44, 46
+    unit = 440 / max([1.0, *(seconds for both in floods.values() for seconds in both)])
+    yield f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 760 {top + step * len(floods) + 4}" width="760" font-family="sans-serif">'
+    yield '<rect width="100%" height="100%" rx="8" fill="#fff"/><g font-size="13" fill="#1b2430">'
+    yield '<text x="16" y="26" font-weight="bold">While one application floods etcd, how long does another wait? (99th percentile)</text>'
+    for number, (label, both) in enumerate(floods.items()):
+        yield f'<text x="{left - 10}" y="{top + step * number + 22}" text-anchor="end">{label}</text>'
+        for index, (seconds, (route, color)) in enumerate(zip(both, routes, strict=True)):
+            y, width = top + step * number + 18 * index, max(seconds * unit, 1)
+            yield (f'<rect x="{left}" y="{y}" width="{width:.0f}" height="16" fill="{color}"/>'
+                   f'<text x="{left + width + 6:.0f}" y="{y + 13}">{1000 * seconds:,.0f} ms {route}</text>')
+    yield "</g></svg>"
+
+
 def render(root: pathlib.Path) -> dict[str, str]:
     """The content that each published file should have, by its path below `root`."""
     results = Results((root / RESULTS).read_text(encoding="utf-8"))
@@ -259,7 +287,8 @@ def render(root: pathlib.Path) -> dict[str, str]:
     files = {page: re.sub(r"(?s)(<!-- generated: (\w+) -->\n).*?(?=<!-- end -->)",
                           lambda marker: f"{marker[1]}\n{blocks[marker[2]]}\n", (root / page).read_text(encoding="utf-8"))
              for page in PAGES}
-    return {**files, CHART: "\n".join(chart(results)) + "\n"}
+    charts = zip(CHARTS, (throughput_chart, bystander_chart), strict=True)
+    return files | {path: "\n".join(chart(results)) + "\n" for path, chart in charts}
 
 
 def write(root: pathlib.Path) -> None:

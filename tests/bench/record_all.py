@@ -25,6 +25,7 @@ PARTS = {
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
     "caching": ("proxy_cache.py --scenarios reads watches --seconds 15", "--warm-up 1"),
     "distance": ("proxy_distance.py", "--only ^get"),
+    "neighbor": ("neighbors.py p99-puts p99-*lists p99-logins leases-puts leases-*lists leases-logins", ""),
     "fleet": ("fleet.py", "--at-rest bundle:10 consul:10"),
     "dns": ("dns_rate.py --rounds 3", ""),
     "large-fleet": ("large_fleet.py", "--hosts 10"),

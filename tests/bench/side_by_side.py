@@ -246,7 +246,7 @@ def machine():
 
 def uncommitted(root: pathlib.Path = ROOT) -> str:
     """Git's list of changed files, except for those that --record writes."""
-    outputs = (f":!{path}" for path in (publish.RESULTS, *publish.PAGES, publish.CHART))
+    outputs = (f":!{path}" for path in (publish.RESULTS, *publish.PAGES, *publish.CHARTS))
     return subprocess.check_output(["git", "-C", root, "status", "--porcelain", "--", *outputs], text=True).rstrip()
 
 

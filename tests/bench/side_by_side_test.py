@@ -48,7 +48,7 @@ class RecordTest(unittest.TestCase):
 
     def test_a_partial_run_updates_pages_and_chart_and_leaves_no_old_figure(self) -> None:
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        paths = (publish.RESULTS, *publish.PAGES, publish.CHART)
+        paths = (publish.RESULTS, *publish.PAGES, *publish.CHARTS)
         for path in paths:
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(publish.ROOT / path, root / path)
