@@ -49,8 +49,9 @@ pkg_check_modules(hogweed QUIET IMPORTED_TARGET hogweed)
 require(nettle-dev nettle_FOUND hogweed_FOUND)
 find_library(JEMALLOC_LIBRARY jemalloc)
 require(libjemalloc-dev JEMALLOC_LIBRARY)
-find_path(MUSTACHE_INCLUDE_DIR kainjow/mustache.hpp)
-require(libkainjow-mustache-dev MUSTACHE_INCLUDE_DIR)
+# Debian puts it into a directory of its own, and other distributions do not.
+find_path(MUSTACHE_HEADER_DIR mustache.hpp PATH_SUFFIXES kainjow)
+require(libkainjow-mustache-dev MUSTACHE_HEADER_DIR)
 find_path(RAPIDJSON_INCLUDE_DIR rapidjson/writer.h)
 require(rapidjson-dev RAPIDJSON_INCLUDE_DIR)
 
@@ -103,9 +104,35 @@ endif()
 
 if(missing_packages)
   list(JOIN missing_packages " " missing_packages)
-  message(FATAL_ERROR "Dependencies are missing. On Debian, run\n  ${installer}\nor install them yourself:\n"
-                      "  sudo apt-get install --no-install-recommends ${missing_packages}\n"
+  if(EXISTS /etc/debian_version)
+    string(CONCAT advice "Run\n  ${installer}\nor install them yourself:\n"
+                         "  sudo apt-get install --no-install-recommends ${missing_packages}\n")
+  else()
+    string(CONCAT advice "Install your distribution's equivalents of these Debian packages:\n  ${missing_packages}\n"
+                         "The static archive needs no libraries; see docs/install.md#archive.\n")
+  endif()
+  message(FATAL_ERROR "Dependencies are missing. ${advice}"
                       "Then configure again. With -DGATEHOUSE_TESTS=OFF, the packages for the tests are not needed.")
+endif()
+
+# require_version(library found oldest): the oldest tested versions are those of Debian 12.
+function(require_version library found oldest)
+  if(found VERSION_LESS oldest)
+    message(FATAL_ERROR "${library} ${found} is too old: ${oldest} or later is needed. "
+                        "The static archive needs no libraries; see docs/install.md#archive.")
+  endif()
+endfunction()
+
+require_version(protobuf "${Protobuf_VERSION}" 3.21)
+require_version(fmt "${fmt_VERSION}" 9.1)
+require_version(spdlog "${spdlog_VERSION}" 1.10)
+require_version(yaml-cpp "${yaml-cpp_VERSION}" 0.7)
+require_version(libuv "${uv_VERSION}" 1.44)
+require_version(nghttp2 "${nghttp2_VERSION}" 1.52)
+require_version(c-ares "${cares_VERSION}" 1.18)
+require_version(Nettle "${nettle_VERSION}" 3.8)
+if(GATEHOUSE_TLS STREQUAL "openssl")
+  require_version(OpenSSL "${openssl_VERSION}" 3.0)
 endif()
 
 # mbedtls_satisfies(variable CONDITION): evaluates a preprocessor condition. The result is not cached, so that configuring
@@ -146,7 +173,7 @@ if(NOT TARGET yaml-cpp)  # renamed in 0.8
 endif()
 
 add_library(mustache INTERFACE)
-target_include_directories(mustache SYSTEM INTERFACE ${MUSTACHE_INCLUDE_DIR})
+target_include_directories(mustache SYSTEM INTERFACE ${MUSTACHE_HEADER_DIR})
 
 add_library(rapidjson INTERFACE)
 target_include_directories(rapidjson SYSTEM INTERFACE ${RAPIDJSON_INCLUDE_DIR})

@@ -128,6 +128,7 @@ Status Entrances::listen(const Door& door, const std::vector<net::Address>& addr
       LOG_INFO(logger_, "listening for clients of a route", {"address", bound->to_string()},
                {"tls", tls != nullptr}, {"route", routes_[*door.entrance.route]->name});
     } else {
+      client_addresses_.push_back(*bound);
       LOG_INFO(logger_, "listening for gRPC and REST requests from clients",
                {"address", bound->to_string()}, {"tls", tls != nullptr});
     }

@@ -37,6 +37,8 @@ class Entrances {
   // Stream sockets from systemd that nothing has claimed by then serve clients, and replace the
   // default --listen-addr.
   Status open(tls::ReloadingContext* tls);
+  // After open(): the first address that has been bound for clients.
+  const net::Address& client_address() const { return client_addresses_.at(0); }
 
   // As in HttpServer. retire() comes first, once, and must be done before the destruction.
   void retire(UniqueFunction<void()> done);
@@ -59,6 +61,7 @@ class Entrances {
   const log::Logger logger_;
   httpio::ConnectionLog connection_log_;
   std::vector<Door> doors_;
+  std::vector<net::Address> client_addresses_;
   size_t open_ = 0;  // that have not drained
   UniqueFunction<void()> drained_;
 };

@@ -27,10 +27,11 @@ namespace {
 
 using namespace gatehouse;
 
-// `run` serves until it is told to stop; `starting` is the first line of the log.
+// `run` serves until it is told to stop. With `logs_settings`, the log begins with `starting` and
+// all settings.
 template <typename Options, typename Run>
 int serve(const std::variant<Options, config::Exit>& parsed, std::string_view starting,
-          upgrade::Inheritance& inheritance, Run run) {
+          bool logs_settings, upgrade::Inheritance& inheritance, Run run) {
   // The old process kills this one when it hears of a failure, so that is reported last.
   const auto report = [&inheritance](std::string_view why, int status) {
     if (inheritance.predecessor)
@@ -57,7 +58,7 @@ int serve(const std::variant<Options, config::Exit>& parsed, std::string_view st
   for (const std::string& warning : options.warnings) LOG_WARN(*logger, warning);
   std::vector<log::Field> fields = {{"gatehouse-version", kVersion}};
   for (const auto& [name, value] : options.effective) fields.emplace_back(name, value);
-  logger->write(log::Level::kInfo, {__FILE__, __LINE__}, starting, fields);
+  if (logs_settings) logger->write(log::Level::kInfo, {__FILE__, __LINE__}, starting, fields);
   const Status status = run(options, *logger);
   if (!status.ok()) {
     LOG_FATAL(*logger, "cannot serve", {"error", status.message()});
@@ -83,7 +84,7 @@ int main(int argc, char** argv) {
   inheritance.command_line = words;
   if (words.size() > 1 && words[1] == "gateway") {
     return serve(layer4::parse_options({words.begin() + 2, words.end()}),
-                 "starting gatehouse-proxy gateway", inheritance,
+                 "starting gatehouse-proxy gateway", /*logs_settings=*/true, inheritance,
                  [&](const layer4::Options& options, const log::Logger& logger) {
                    return layer4::run(options, inheritance.sockets, logger);
                  });
@@ -92,11 +93,13 @@ int main(int argc, char** argv) {
     return proxy::parse_options(command.argc(), command.argv(), environ);
   };
   const proxy::ParsedOptions parsed = parse();
+  bool logs_settings = true;
   if (const auto* options = std::get_if<proxy::Options>(&parsed)) {
+    logs_settings = !options->log_is_for_a_person;
     if (!options->dry_run_template.empty()) return proxy::dry_run_templates(*options);
     if (!options->render_template.empty()) return proxy::render_templates(*options);
   }
-  return serve(parsed, "starting gatehouse-proxy", inheritance,
+  return serve(parsed, "starting gatehouse-proxy", logs_settings, inheritance,
                [&](const proxy::Options& options, const log::Logger& logger) {
                  return proxy::run(options, parse, inheritance, logger);
                });

@@ -1,6 +1,7 @@
 #include "proxy/node.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <iterator>
 #include <utility>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "common/env/resource_limits.h"
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
+#include "proxy/greeting.h"
 #include "proxy/settings.h"
 
 namespace gatehouse::proxy {
@@ -186,10 +188,16 @@ Status Node::open_dns() {
 Status Node::serve() {
   CHECK(lifecycle_.has_value());
   if (prepared_.ok()) {
-    LOG_INFO(logger_, "started gRPC proxy", {"address", options_.listen_addr},
-             {"endpoints", options_.nowhere() ? std::vector<std::string>()
-                                              : routes_.back()->options.upstream.endpoints},
-             {"threads", threads_->size()});
+    const std::vector<std::string> endpoints = options_.nowhere()
+                                                   ? std::vector<std::string>()
+                                                   : routes_.back()->options.upstream.endpoints;
+    if (options_.log_is_for_a_person) {
+      std::fputs(greeting(entrances_->client_address(), client_tls_ != nullptr, endpoints).c_str(),
+                 stderr);
+    } else {
+      LOG_INFO(logger_, "started gRPC proxy", {"address", options_.listen_addr},
+               {"endpoints", endpoints}, {"threads", threads_->size()});
+    }
     lifecycle_->serve();
   } else {
     lifecycle_->stop();

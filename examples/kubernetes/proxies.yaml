@@ -6,7 +6,6 @@ metadata:
   labels: {app.kubernetes.io/name: gatehouse-proxy}
 spec:
   internalTrafficPolicy: Local
-  publishNotReadyAddresses: true  # there is no other proxy to use, and mirrors can serve reads without the members
   selector: {app.kubernetes.io/name: gatehouse-proxy}
   ports:
     - {name: client, port: 23790}
@@ -31,7 +30,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: gatehouse-proxy}
   updateStrategy:
-    rollingUpdate: {maxUnavailable: 10%}
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 10%}  # a node keeps its proxy until the new one is ready
   template:
     metadata:
       labels: {app.kubernetes.io/name: gatehouse-proxy}
@@ -86,8 +85,13 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          readinessProbe:  # no member answers: not the proxy's fault, and a restart would not help
+          startupProbe:  # a new pod gets clients, and replaces the old one, only once it has reached the members
             httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1800
+          readinessProbe:  # it keeps them in an outage: there is no other proxy to use, and mirrors can serve reads
+            httpGet: {path: /livez, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -42,6 +42,7 @@ ParsedOptions parse(CommandLine command_line, const config::Input& input) {
   const auto& settings = std::get<Settings>(loaded);
   config::Mistakes mistakes(settings);
   Options options = translate(settings, &mistakes);
+  check_certificate_usages(options, &mistakes);
   if (mistakes.all().empty()) return options;
   Exit exit = config::usage_error(schema, mistakes.all().front().text);
   exit.warnings = settings.warnings();

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "common/tls/credentials.h"
 #include "common/tls/faults.h"
 #include "proxy/host/templates/render.h"
 
@@ -34,7 +35,29 @@ std::vector<tls::Fault> members_side(const Destination& destination) {
   return tls::find_faults(destination.member_tls);
 }
 
+// A certificate that cannot be loaded is reported elsewhere.
+Status check_usage(const Destination& destination) {
+  const tls::ClientOptions& own = destination.member_tls;
+  if (own.cert_file.empty()) return {};
+  tls::Credentials credentials;
+  const Status loaded =
+      tls::load({tls::CredentialSource::Kind::kIdentity, "cert_file", own.cert_file, own.key_file},
+                credentials);
+  if (!loaded.ok() || credentials.identity->certificates.front().for_clients) return {};
+  return invalid_argument("--cert: " + own.cert_file +
+                          " is not valid for client authentication (extended key usage), so "
+                          "members would refuse it; reissue it with the usage clientAuth");
+}
+
 }  // namespace
+
+void check_certificate_usages(const Options& options, config::Mistakes* mistakes) {
+  mistakes->add("cert", check_usage(options));
+  for (const Options::Route& route : options.routes) {
+    if (route.member_tls.cert_file == options.member_tls.cert_file) continue;
+    mistakes->add("", check_usage(route).with_context("route " + route.name));
+  }
+}
 
 void check_files(const Options& options, config::Mistakes* mistakes) {
   mistakes->add("audit-log",
@@ -54,6 +77,7 @@ void check_files(const Options& options, config::Mistakes* mistakes) {
     const bool key = fault.field == "key_file";
     mistakes->add(fault.field == "ca_file" ? "cacert" : key ? "key" : "cert", fault.status);
   }
+  check_certificate_usages(options, mistakes);
   for (std::string& mistake :
        agent::find_mistakes(service_sources(options), templates::check_source)) {
     mistakes->add("", std::move(mistake));

@@ -9,4 +9,8 @@ namespace gatehouse::proxy {
 // Adds what would end a start with these options. Creates and changes nothing; asks nobody.
 void check_files(const Options& options, config::Mistakes* mistakes);
 
+// The part of check_files() that starting would not reveal: members only close the connection of a
+// proxy whose certificate is not for clients.
+void check_certificate_usages(const Options& options, config::Mistakes* mistakes);
+
 }  // namespace gatehouse::proxy

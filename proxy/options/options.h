@@ -94,6 +94,8 @@ struct Options : Destination {
   std::vector<net::Address> listen_addresses;  // at least one
   std::string listen_addr;                     // the same as written, for the log
   bool listen_addr_given = false;
+  // The log goes only to a terminal, and no format was chosen for it.
+  bool log_is_for_a_person = false;
   std::optional<net::Address> metrics_address;
   bool metrics_idle_methods = false;
   std::string resolver_address;  // advertise_client_url without a scheme that was not given

@@ -464,7 +464,7 @@ OptionList process(CommandLine command_line) {
        .type = Type::kEnum,
        .default_text = "json",
        .group = group,
-       .help = "log output format",
+       .help = "log output format; at a terminal, the default is console",
        .choices = {"json", "console"}},
       {"log-outputs", Type::kList, "stderr", group,
        "comma-separated log destinations: stderr, stdout or file paths"},

@@ -1,5 +1,7 @@
 #include "proxy/options/translation.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "common/base/version.h"
@@ -299,6 +301,9 @@ void Translator::process() {
   }
   options_.log.outputs = settings_.list("log-outputs");
   if (options_.log.outputs.empty()) wrong("log-outputs", "--log-outputs must not be empty");
+  options_.log_is_for_a_person = !settings_.is_set("log-format") &&
+                                 !settings_.is_set("log-outputs") && ::isatty(STDERR_FILENO) == 1;
+  if (options_.log_is_for_a_person) options_.log.format = log::Format::kConsole;
   if (mistakes_.all().empty()) effective();
   options_.warnings.insert(options_.warnings.begin(), settings_.warnings().begin(),
                            settings_.warnings().end());

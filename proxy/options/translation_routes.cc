@@ -1,5 +1,6 @@
 // The part of Translator for routes, and for the settings that a route can override.
 #include <algorithm>
+#include <functional>
 #include <iterator>
 
 #include "common/base/ascii.h"
@@ -130,6 +131,10 @@ void Translator::members() {
     } else if (address->kind == net::Address::Kind::kTcp &&
                (address->host.empty() || address->port == 0)) {
       wrong("endpoints", called("endpoints") + ": \"" + text + "\" needs a host and a port");
+    } else if (std::ranges::any_of(options_.listen_addresses,
+                                   std::bind_front(net::leads_to, *address))) {
+      wrong("endpoints", called("endpoints") + ": " + text + " is this proxy itself (" +
+                             called("listen-addr") + "); list the members' addresses");
     } else {
       wrong("endpoints", seen.add(called("endpoints"), text, address->to_string()));
     }

@@ -8,6 +8,7 @@
 #include "common/base/duration.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
+#include "etcd/access/source_headers.h"
 #include "etcd/fields.h"
 #include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
@@ -467,10 +468,13 @@ void RangeHandler::send_answer(const mirror::Tree& tree, int64_t revision) {
                               : std::min(reader_.age_ms(*mirror_), waited_ms());
   const bool old =
       permitted_age_ms_ > kOldMs || (age_ms > kOldMs && !rested(reader_.executor().now_ms()));
+  rpc::Metadata initial;
   if (bounded_ || old || mirror_->state() == State::kFromDisk) {
-    call_.send_initial_metadata(
-        {{"x-gatehouse-source", "mirror"}, {"x-gatehouse-age", std::to_string(age_ms) + "ms"}});
+    initial = {{"x-gatehouse-source", "mirror"},
+               {"x-gatehouse-age", std::to_string(age_ms) + "ms"}};
   }
+  if (gateway::is_rest(call_.peer())) initial.emplace_back(etcd::kCacheHeader, "hit");
+  if (!initial.empty()) call_.send_initial_metadata(initial);
   answer_from(tree, revision);
 }
 
@@ -510,6 +514,7 @@ void RangeHandler::on_shared(const Misses::SharedResponse& response) {
 
 void RangeHandler::begin_member_response(std::string_view response, size_t size) {
   if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
+  if (gateway::is_rest(call_.peer())) before_answer_.emplace_back(etcd::kCacheHeader, "miss");
   if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
   const int64_t revision = etcd::header_revision(response);
   reader_.raise_floor(gateway::session_of(call_.peer()), revision);

@@ -64,13 +64,15 @@ class Manifests(workloads.Case):
         for workload in map(self.get, (MEMBERS, PROXIES)):
             template, service = workload["spec"]["template"], self.get(f"service/{workload['metadata']['name']}")["spec"]
             self.assertEqual(service["selector"], template["metadata"]["labels"])
-            self.assertTrue(service["publishNotReadyAddresses"])
+            # Members must find each other before they are ready. A proxy must get no clients while its image is pulled.
+            self.assertEqual(service.get("publishNotReadyAddresses", False), workload["kind"] == "StatefulSet")
             self.assertFalse(template["spec"]["enableServiceLinks"])
             self.assertTrue(template["spec"]["securityContext"]["runAsNonRoot"])
             (container,) = template["spec"]["containers"]
             self.assertEqual(container["imagePullPolicy"], "IfNotPresent")
             self.assertTrue(any(each["name"].endswith("_TRUSTED_CA_FILE") for each in container["env"]))
             self.assertEqual(service["type"], "ClusterIP")
+        self.assertEqual(self.get(PROXIES)["spec"]["updateStrategy"]["rollingUpdate"], {"maxUnavailable": 0, "maxSurge": "10%"})
         members = self.get(MEMBERS)["spec"]
         self.assertEqual(members["podManagementPolicy"], "Parallel")
         self.assertEqual(self.get("pdb/gatehouse-member")["spec"]["selector"], members["selector"])

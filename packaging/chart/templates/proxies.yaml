@@ -32,7 +32,10 @@ spec: {{- include "gatehouse.pod" (list . .Values.proxy) | nindent 2 }}
         - {name: client, containerPort: 23790}
         - {name: metrics, containerPort: 23791}
       livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-      readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
+      # A new pod gets clients, and replaces the old one, only once it has reached the members. It then keeps them through an
+      # outage: there is no other proxy to use, and mirrors can serve reads without the members.
+      startupProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 1800}
+      readinessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
       resources:
         requests: {cpu: {{ quote .Values.proxy.cpu }}, memory: 64Mi}
         limits: {memory: {{ .Values.proxy.memory }}}
@@ -56,7 +59,6 @@ kind: Service
 metadata: {{- include "gatehouse.metadata" (list . "proxy") | nindent 2 }}
 spec:
   internalTrafficPolicy: Local
-  publishNotReadyAddresses: true  # there is no other proxy to use, and mirrors can serve reads without the members
   selector: {{ $labels }}
   ports:
     - {name: client, port: 23790}
@@ -68,6 +70,6 @@ metadata: {{- include "gatehouse.metadata" (list . "proxy") | nindent 2 }}
 spec:
   selector: {matchLabels: {{ $labels }}}
   updateStrategy:
-    rollingUpdate: {maxUnavailable: 10%}
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 10%}  # a node keeps its proxy until the new one is ready
   template: {{- include "gatehouse.podTemplate" (list . "proxy") | nindent 4 }}
 {{- end }}

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
-#include <kainjow/mustache.hpp>
+#include <mustache.hpp>
 #include <optional>
 #include <sstream>
 #include <string_view>
