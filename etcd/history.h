@@ -1,4 +1,4 @@
-// History: the identity of a cluster's data (docs/design/histories.md). Cluster and member IDs are hashes
+// History: the identity of a cluster's data (docs/design/rules.md). Cluster and member IDs are hashes
 // of the configuration, so they cannot distinguish the real data from a restore or from a cluster
 // that was founded by accident.
 //

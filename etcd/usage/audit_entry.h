@@ -1,4 +1,4 @@
-// One line of the audit log; docs/reference/audit.md describes the fields. Any thread.
+// One line of the audit log; docs/reference/security.md describes the fields. Any thread.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Service: the v2 API of etcd 3.4 over HTTP, on the v3 store behind a call target: a member's own
-// services, or any cluster's. What it does not have is in docs/reference/v2.md.
+// services, or any cluster's. What it does not have is in docs/reference/rest.md.
 //
 //   /v2/keys…                                  keys.h, and poll.h for waits
 //   /v2/members, /v2/machines, /v2/stats/self  cluster.h

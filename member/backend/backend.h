@@ -10,7 +10,7 @@
 // commit, whatever was under way (format.md).
 //
 // The mapped file can change under the process, so pages are verified against checksums in memory
-// whenever they are scanned, rewritten or copied (docs/design/integrity.md).
+// whenever they are scanned, rewritten or copied (docs/design/rules.md).
 //
 // Threads: one thread writes (the applier). Any thread reads, at any time, and never waits for the
 // writer or for a commit (nothing longer than the copy of a pointer is done under the one lock they

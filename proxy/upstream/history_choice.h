@@ -1,4 +1,4 @@
-// Which history (docs/design/histories.md) a proxy uses when its endpoints have several, as when a member
+// Which history (docs/design/rules.md) a proxy uses when its endpoints have several, as when a member
 // is forced beside a running majority. Writes to the wrong one are lost, so in doubt the choice
 // does not change, even if calls then fail. docs/design/rules.md has the table.
 //

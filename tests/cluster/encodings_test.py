@@ -130,7 +130,7 @@ class Encodings(Case):
     def some(self, **values):
         return {name: value for name, value in values.items() if self.draw.random() < 0.3}
 
-    # Without open-ended deletes, which trigger an etcd bug in docs/reference/deployment.md.
+    # Without open-ended deletes, which trigger an etcd bug in docs/install.md.
     def operation(self, lease, depth=0):
         """The method, its field in a RequestOp, and the request."""
         draw = self.draw

@@ -5,7 +5,7 @@ if(GATEHOUSE_FUZZ OR GATEHOUSE_SANITIZE OR NOT TARGET gatehouse-proxy)
   return()
 endif()
 
-foreach(theme tls lifecycle first_minute killed_members bad_input slow_clients metrics discovery gateway namespace registration)
+foreach(theme tls lifecycle first_minute discovery_guide killed_members bad_input slow_clients metrics discovery gateway namespace registration)
   add_test(NAME e2e/${theme}
     COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --proxy $<TARGET_FILE:gatehouse-proxy>)
   set_tests_properties(e2e/${theme} PROPERTIES TIMEOUT 240 LABELS e2e SKIP_RETURN_CODE 77)

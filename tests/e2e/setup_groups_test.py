@@ -155,7 +155,7 @@ class Groups(GroupsCase):
         self.assertIn("older than", self.sh("gatehouse-setup --install old.tar", 1, WEB))
 
         self.program("ssh", 'export GATEHOUSE_SETUP_ETC=$PWD/$1 GATEHOUSE_SETUP_SYSTEMCTL=systemctl; shift 2; exec "$@"')
-        (block,) = manual.blocks("reference/auth.md", "Replace a group's key")
+        (block,) = manual.blocks("credentials.md", "Replace a group's key")
         said = self.sh(block.replace("10.0.0.11 10.0.0.12", WEB).replace("10.0.0.1 10.0.0.2 10.0.0.3", FIRST))
         self.sh(*re.findall(r"run: (.* user delete .*)", said))
         self.assertIn("authentication failed", self.sh(f"cluster/ctl {login} get /skydns/", None))

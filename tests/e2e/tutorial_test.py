@@ -43,7 +43,7 @@ class Pages(support.Case):
         script = "".join(script_for(command) for command, _ in commands)
         with open(work / "out", "w") as out, open(work / "err", "w") as err:
             shell = subprocess.Popen([*cluster.DIE_WITH_PARENT, "bash", "-c", script], cwd=work, start_new_session=True,
-                                     env={"PATH": f"{work}:{os.defpath}", "XDG_STATE_HOME": str(work)},
+                                     env={"PATH": f"{work}:{os.defpath}", "XDG_STATE_HOME": str(work / "state")},
                                      stdin=subprocess.DEVNULL, stdout=out, stderr=err)
         try:
             with contextlib.suppress(subprocess.TimeoutExpired):
@@ -58,11 +58,18 @@ class Pages(support.Case):
             pattern = ".*".join(map(re.escape, expected.strip().split("...")))
             self.assertRegex(outputs[number].strip(), rf"(?s)\A{pattern}\Z", command)
 
-    def test_tutorial(self) -> None:
-        page = (cluster.ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
-        port = re.compile(r"\b(\d{5}|1053)\b")
+    def follow_alone(self, path: str) -> None:
+        """The page starts its own members and proxy, on the quickstart's ports."""
+        page = (cluster.ROOT / path).read_text(encoding="utf-8")
+        port = re.compile(r"\b(\d{5}|2379|2380|1053)\b")
         free = {printed: str(cluster.free_port()) for printed in set(port.findall(page))}
         self.follow(port.sub(lambda found: free[found[0]], page))
+
+    def test_tutorial(self) -> None:
+        self.follow_alone("docs/tutorial.md")
+
+    def test_proxy(self) -> None:
+        self.follow_alone("docs/proxy.md")
 
     def test_readme(self) -> None:
         self.follow_after_quickstart("README.md")
@@ -82,7 +89,7 @@ class Pages(support.Case):
 
 
 for guide in sorted((cluster.ROOT / "docs").glob("*.md")):
-    if guide.name != "tutorial.md" and "```console" in guide.read_text(encoding="utf-8"):
+    if not hasattr(Pages, f"test_{guide.stem}") and "```console" in guide.read_text(encoding="utf-8"):
         setattr(Pages, f"test_{guide.stem}", lambda self, name=guide.name: self.follow_after_quickstart(f"docs/{name}"))
 
 

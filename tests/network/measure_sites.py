@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""Measures clusters whose members are at different sites, Gatehouse beside etcd 3.7, for docs/reference/sites.md. Needs idle CPUs.
+"""Measures clusters whose members are at different sites, Gatehouse beside etcd 3.7, for docs/operate.md. Needs idle CPUs.
 
 Clients run on the host of the server that they call. Nothing is synced to disk, so the figures show the network alone.
 """

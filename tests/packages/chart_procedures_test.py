@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""The procedures of docs/reference/helm.md as they are printed, an upgrade from the released chart, and the chart as a dependency."""
+"""The procedures of docs/kubernetes.md as they are printed, an upgrade from the released chart, and the chart as a dependency."""
 
 import base64
 import json
@@ -18,7 +18,7 @@ CTL = "kubectl exec gatehouse-member-0 -- gatehousectl --command-timeout=30s"
 
 
 def blocks(heading: str) -> list[str]:
-    section = (cluster.ROOT / "docs/reference/helm.md").read_text().split(f"# {heading}\n")[1].partition("\n##")[0]
+    section = (cluster.ROOT / "docs/kubernetes.md").read_text().split(f"# {heading}\n")[1].partition("\n##")[0]
     return [block.partition("\n")[2] for block in section.split("```")[1::2]]
 
 

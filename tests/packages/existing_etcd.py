@@ -31,8 +31,10 @@ def start_etcd(stack, etcd, work):
 
 
 def check(debian, services, etcd, packages):
-    page = (cluster.ROOT / "docs/proxy.md").read_text(encoding="utf-8").partition("## Run it as a systemd service")[2]
-    users, certificate, install, observe = re.findall(r"(?ms)^```sh ignore\n(.*?)^```", page.replace("PASSWORD", PASSWORD))[:4]
+    page = (cluster.ROOT / "docs/proxy.md").read_text(encoding="utf-8").replace("PROXY-PASSWORD", PASSWORD)
+    users = "\n".join(f"etcdctl {words}" for words in re.findall(r"(?m)^\$ gatehousectl ((?:role|user) .*)", page))
+    (certificate,) = re.findall(r"(?m)^\$ (openssl .*/O=gatehouse-proxy \\\n.*)", page)
+    install, observe = re.findall(r"(?ms)^```sh ignore\n(.*?)^```", page.partition("## Run it as a systemd service")[2])[:2]
     work = debian.root / "tmp/existing"
     with contextlib.ExitStack() as stack:
         made = start_etcd(stack, etcd, work)
@@ -59,7 +61,7 @@ def check(debian, services, etcd, packages):
         def metric(label):
             return sum(map(float, re.findall(rf"{label}.* (\S+)", shell(observe))))
 
-        application = {"ETCDCTL_ENDPOINTS": "https://127.0.0.1:23790", "ETCDCTL_USER": "app:pw"}
+        application = {"ETCDCTL_ENDPOINTS": "http://127.0.0.1:23790", "ETCDCTL_USER": "app:pw"}
         cluster.wait_for(lambda: shell("etcdctl get /app/k", **application) == "/app/k\none\n" and metric('"(?:hit|stale_wait)"'),
                          "a read from the mirror")
         watchers = [stack.enter_context(subprocess.Popen(["etcdctl", "watch", "--prefix", "/app/"], env=environment | application,

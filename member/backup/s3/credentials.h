@@ -1,4 +1,4 @@
-// S3CredentialProvider: finds credentials in the order that docs/reference/s3.md lists. It contacts no
+// S3CredentialProvider: finds credentials in the order that docs/reference/backup.md lists. It contacts no
 // metadata service.
 //
 // Files are read at every call, so they can appear late or be rotated. Credentials from STS or a

@@ -61,7 +61,7 @@
     {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-member-%d" $name .) }}{{ $hasVolume = true }}{{ end }}
   {{- end }}
   {{- if not $hasVolume }}
-    {{- fail (printf "this cluster has run before, and its volumes are gone. Restore it with restore.enabled, as in docs/reference/helm.md#restore. To start again with an empty cluster, run `kubectl -n %s delete secret %s-started`, and choose another backup.to if it had one" .Release.Namespace $name) }}
+    {{- fail (printf "this cluster has run before, and its volumes are gone. Restore it with restore.enabled, as in docs/kubernetes.md#restore. To start again with an empty cluster, run `kubectl -n %s delete secret %s-started`, and choose another backup.to if it had one" .Release.Namespace $name) }}
   {{- end }}
 {{- end }}
 
@@ -105,7 +105,7 @@
         {{- if eq .type "Ready" }}{{ $ready = eq .status "True" }}{{ end }}
       {{- end }}
       {{- if not $ready }}
-        {{- fail (printf "%s is not ready, and this upgrade would stop another member and lose the quorum. Repair it first, or see docs/reference/helm.md#upgrade-and-uninstall" $pod) }}
+        {{- fail (printf "%s is not ready, and this upgrade would stop another member and lose the quorum. Repair it first, or see docs/kubernetes.md#upgrade-and-uninstall" $pod) }}
       {{- end }}
     {{- end }}
   {{- end }}

@@ -1,4 +1,4 @@
-// From a Mustache template, keys and services to the text of a file. docs/reference/templates.md
+// From a Mustache template, keys and services to the text of a file. docs/templates.md
 // lists the names that a template may use.
 //
 // Any thread.
