@@ -1,8 +1,9 @@
-# Cross-compiles for arm64 with Debian's compiler and the libraries that cmake/arm64-sysroot unpacks.
+# Cross-compiles for arm64 with the compiler and the Debian libraries that cmake/arm64-sysroot fetches.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
-set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+get_filename_component(compilers ${CMAKE_CURRENT_LIST_DIR}/../build/toolchain-arm64/gcc/bin ABSOLUTE)
+set(CMAKE_C_COMPILER ${compilers}/aarch64-conda-linux-gnu-gcc)
+set(CMAKE_CXX_COMPILER ${compilers}/aarch64-conda-linux-gnu-g++)
 
 get_filename_component(CMAKE_SYSROOT ${CMAKE_CURRENT_LIST_DIR}/../build/sysroot-arm64 ABSOLUTE)
 if(NOT EXISTS ${CMAKE_SYSROOT}/versions)

@@ -11,20 +11,20 @@
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 
 build_packages=(
-  cmake ninja-build g++ pkg-config ccache ca-certificates curl
+  ninja-build libc6-dev binutils pkg-config ccache ca-certificates curl
   libuv1-dev libnghttp2-dev libmbedtls-dev libprotobuf-dev protobuf-compiler libspdlog-dev libfmt-dev
   libyaml-cpp-dev libc-ares-dev nettle-dev prometheus-cpp-dev zlib1g-dev libjemalloc-dev libssl-dev
   libkainjow-mustache-dev rapidjson-dev libzstd-dev libexpat1-dev
 )
 archive_packages=(libdeflate-tools python3)
 source_packages=(dpkg-dev)
-arm64_packages=(g++-aarch64-linux-gnu qemu-user)
+arm64_packages=(binutils-aarch64-linux-gnu qemu-user)
 optional_packages=()  # skipped if this release of Debian does not have them
 
 say() { printf '%s\n' "$*" >&2; }
 
 # The packages whose code ends up in a statically linked program, except llhttp.
-library_packages() { printf '%s\n' "${build_packages[@]}" | grep -e '-dev$' && printf '%s\n' libc6-dev libstdc++6 libgmp-dev; }
+library_packages() { printf '%s\n' "${build_packages[@]}" | grep -e '-dev$' && printf '%s\n' libstdc++6 libgmp-dev; }
 
 is_installed() {
   [[ $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]

@@ -3,8 +3,11 @@
 #   docker build -f examples/Dockerfile -t gatehouse:0.6.0 .
 #   docker build -f examples/Dockerfile -t gatehouse:0.6.0-nonroot --target nonroot .
 FROM debian:12 AS build
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY . /gatehouse
 WORKDIR /gatehouse
+RUN cmake/install-dependencies && cmake/install-toolchain /opt/toolchain
+ENV PATH=/opt/toolchain/bin:$PATH
 RUN packaging/archive
 RUN packaging/image build/dist/*.tar.gz --rootfs rootfs.tar && mkdir rootfs && tar -xf rootfs.tar -C rootfs
 RUN cp -a rootfs nonroot && chown 2379:2379 nonroot/var/lib/etcd nonroot/var/etcd

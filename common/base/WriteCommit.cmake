@@ -1,6 +1,6 @@
 # cmake -DROOT=TREE -DOUTPUT=FILE -P WriteCommit.cmake
 # Writes the definition of git_commit(). The file is touched only if the commit has changed.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # With --git-dir, sources unpacked inside another repository do not get its commit.
 execute_process(COMMAND git --git-dir=${ROOT}/.git rev-parse --verify --short=9 HEAD

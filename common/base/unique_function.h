@@ -1,8 +1,8 @@
-// UniqueFunction<R(Args...)>: std::function that owns move-only captures. (std::move_only_function
-// is C++23.)
+// UniqueFunction<R(Args...)>: std::function that owns move-only captures.
 //
 // Callables of up to four words that move without throwing live inside the object; larger ones on
-// the heap.
+// the heap. std::move_only_function has room for only three, and so allocates for a lambda that
+// captures a shared pointer and two more words.
 #pragma once
 
 #include <cstddef>

@@ -91,7 +91,7 @@ class Host:
     def databases(self) -> list[str]:
         return self.run("dig", "@127.0.0.1", "+short", "db.cluster.local").split()
 
-    def knows(self, *hosts: "Host") -> bool:
+    def knows(self, *hosts: Host) -> bool:
         """Whether DNS and nginx's file have these hosts and no others."""
         file = self.directory / "nginx.conf"
         listed = {line.split()[-1] for line in file.read_text().splitlines() if "weight=" in line} if file.exists() else set()

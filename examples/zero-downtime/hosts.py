@@ -21,7 +21,7 @@ REBOOT_STATUS = 133  # of systemd-nspawn
 class Image(Guest):
     """A layer of files over Debian or another image. Commands run in a chroot, without systemd."""
 
-    def __init__(self, debian: pathlib.Path, work: pathlib.Path, number: int, base: "Image | None" = None) -> None:
+    def __init__(self, debian: pathlib.Path, work: pathlib.Path, number: int, base: Image | None = None) -> None:
         super().__init__(debian, work, number)
         self.root, self.layer, scratch = (work / self.name / part for part in ("root", "layer", "scratch"))
         run("install", "-d", self.root, self.layer, scratch)

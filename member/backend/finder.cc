@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <utility>
 
 #include "common/base/check.h"
@@ -17,7 +18,7 @@ constexpr size_t kMaxHeight = 40;
 
 uint64_t counter_at(size_t offset, std::string_view key) {
   if (key.size() < offset + sizeof(uint64_t)) return 0;
-  return __builtin_bswap64(load<uint64_t>(key.data() + offset));
+  return std::byteswap(load<uint64_t>(key.data() + offset));
 }
 
 }  // namespace

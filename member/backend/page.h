@@ -59,14 +59,14 @@ inline constexpr size_t kPrefetchBytes = 4 * kCacheLineBytes;
 // The order of keys: bytes, as unsigned. <0, 0, >0.
 inline int compare_keys(std::string_view a, std::string_view b) {
   if (a.size() >= 8 && b.size() >= 8) {
-    const uint64_t x = __builtin_bswap64(load<uint64_t>(a.data()));
-    const uint64_t y = __builtin_bswap64(load<uint64_t>(b.data()));
+    const uint64_t x = std::byteswap(load<uint64_t>(a.data()));
+    const uint64_t y = std::byteswap(load<uint64_t>(b.data()));
     if (x != y) return x < y ? -1 : 1;
   }
   // Nearly all keys are revisions, of 8 + 1 + 8 bytes: without a call of memcmp.
   if (a.size() == 17 && b.size() == 17 && a[8] == b[8]) {
-    const uint64_t x = __builtin_bswap64(load<uint64_t>(a.data() + 9));
-    const uint64_t y = __builtin_bswap64(load<uint64_t>(b.data() + 9));
+    const uint64_t x = std::byteswap(load<uint64_t>(a.data() + 9));
+    const uint64_t y = std::byteswap(load<uint64_t>(b.data() + 9));
     return static_cast<int>(x > y) - static_cast<int>(x < y);
   }
   return a.compare(b);
@@ -144,9 +144,9 @@ inline uint32_t search_keys(uint32_t low, uint32_t high, std::string_view wanted
     const std::string_view first = key_at(low);
     const std::string_view last = key_at(high - 1);
     if (first.size() >= 8 && last.size() >= 8) {
-      const uint64_t a = __builtin_bswap64(load<uint64_t>(first.data()));
-      const uint64_t b = __builtin_bswap64(load<uint64_t>(last.data()));
-      const uint64_t w = __builtin_bswap64(load<uint64_t>(wanted.data()));
+      const uint64_t a = std::byteswap(load<uint64_t>(first.data()));
+      const uint64_t b = std::byteswap(load<uint64_t>(last.data()));
+      const uint64_t w = std::byteswap(load<uint64_t>(wanted.data()));
       if (a < w && w < b) {
         const uint32_t guess =
             low + static_cast<uint32_t>(static_cast<double>(w - a) / static_cast<double>(b - a) *

@@ -13,6 +13,7 @@
 
 #include <array>
 #include <atomic>
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -26,10 +27,10 @@ namespace gatehouse::backend {
 
 // A prefix of a key that orders as keys do, where it differs.
 inline uint64_t key_prefix(std::string_view key) {
-  if (key.size() >= 8) return __builtin_bswap64(load<uint64_t>(key.data()));
+  if (key.size() >= 8) return std::byteswap(load<uint64_t>(key.data()));
   uint64_t prefix = 0;
   if (!key.empty()) std::memcpy(&prefix, key.data(), key.size());
-  return __builtin_bswap64(prefix);
+  return std::byteswap(prefix);
 }
 
 struct Moment {

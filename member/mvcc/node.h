@@ -27,7 +27,7 @@ inline uint64_t chunk_of(std::string_view key, size_t skip) {
   } else if (key.size() > skip) {
     std::memcpy(&chunk, key.data() + skip, key.size() - skip);
   }
-  return __builtin_bswap64(chunk);
+  return std::byteswap(chunk);
 }
 
 inline size_t common_prefix(std::string_view a, std::string_view b) {

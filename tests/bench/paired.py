@@ -4,15 +4,13 @@ import dataclasses
 import math
 import statistics
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 CONFIDENCE = 0.99
 INTERVALS = f"in parentheses: where the median of the ratios lies with {CONFIDENCE:.0%} confidence"
 
 Report = dict[str, Any]  # what gatehouse-bench writes for --json
 Costs = Sequence[Sequence[float]]  # of one server: for each column, its rounds
-Side = TypeVar("Side")
-Figure = TypeVar("Figure")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,14 +45,14 @@ class Tally:
         return f"- better: {len(better)} figures; not told apart: {len(alike)}; worse: {'; '.join(worse) or 'none'}"
 
 
-def turns(sides: Sequence[Side], rounds: int) -> Iterator[tuple[int, Side]]:
+def turns[Side](sides: Sequence[Side], rounds: int) -> Iterator[tuple[int, Side]]:
     """The round, from 1, and whose turn it is. Every other round goes in reverse: who comes first finds another machine."""
     for number in range(1, rounds + 1):
         for side in sides if number % 2 == 1 else reversed(sides):
             yield number, side
 
 
-def by_turns(sides: Sequence[Side], rounds: int, measure: Callable[[Side], Figure]) -> list[list[Figure]]:
+def by_turns[Side, Figure](sides: Sequence[Side], rounds: int, measure: Callable[[Side], Figure]) -> list[list[Figure]]:
     """The figures of each side, round by round."""
     figures: list[list[Figure]] = [[] for _ in sides]
     for _, which in turns(range(len(sides)), rounds):

@@ -144,10 +144,10 @@ class Survey:
                 servers[name] = port, stack.enter_context(cluster.Proxy([member.endpoint], program, flags=flags))
             else:
                 servers[name] = port, self.consul(stack, port, instances)
+        queries = self.directory / "queries"
         for name, query in QUERIES.items():
-            queries = self.directory / "queries"
             queries.write_text("".join(query.format(fleets.ConsulFleet.domain).format(number) + "\n" for number in range(50_000)))
-            yield from self.compare(f"DNS: {name}", list(servers), lambda side, queries=queries: self.query_us(*servers[side], queries))
+            yield from self.compare(f"DNS: {name}", list(servers), lambda side: self.query_us(*servers[side], queries))
 
     def consul(self, stack: contextlib.ExitStack, port: int, instances: list[tuple[str, int, str]]) -> cluster.Daemon:
         ports = {"dns": port, "grpc": -1, "serf_wan": -1, **{name: cluster.free_port() for name in ("http", "serf_lan", "server")}}

@@ -13,6 +13,8 @@ import unittest
 
 os.environ.setdefault("PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION", "python")  # its generated code is older than protobuf 4
 
+sys.path.append("/usr/lib/python3/dist-packages")  # where Debian installs it
+
 from tests.lib import cluster
 
 try:

@@ -12,21 +12,15 @@ import subprocess
 import sys
 import urllib.request
 
+import grpc
+from google.protobuf import json_format, symbol_database
+
 from tests.cluster import support
+from tests.cluster.odd_encodings import Encoder
 from tests.cluster.support import Case
-from tests.lib import cluster, seeds
+from tests.lib import cluster, etcd_grpc, seeds
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
-
-try:
-    import grpc
-    from google.protobuf import json_format, symbol_database
-
-    from tests.cluster.odd_encodings import Encoder
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 SEED = seeds.choose()
 ROUNDS = int(os.environ.get("ROUNDS", "8"))

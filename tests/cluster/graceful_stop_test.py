@@ -3,23 +3,16 @@
 
 import concurrent.futures
 import os
-import sys
 import threading
+
+import grpc
 
 from tests.cluster import support
 from tests.cluster.support import MEMBER_BINARY, Case
-from tests.lib import cluster
+from tests.lib import cluster, etcd_grpc
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64
 from tests.lib.go_cases import needs_go
-
-try:
-    import grpc
-
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 ROUNDS = int(os.environ.get("ROUNDS", "6"))
 WRITERS = 12

@@ -11,15 +11,11 @@ import json
 import re
 import sys
 
+import grpc
+
 from tests.compatibility import accepted, differences, recording, support
 from tests.compatibility.deployment import Deployment, deployed, port_of, scrape
 from tests.lib import cluster, etcd_rest
-
-try:
-    import grpc
-except ImportError:
-    print("skipped: grpc is not installed")
-    sys.exit(cluster.SKIPPED)
 
 METHODS = ("GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS")
 HEADERS = ("content-type", "allow", "location", "www-authenticate")

@@ -18,14 +18,10 @@ import sys
 import tempfile
 import time
 
-from tests.lib import cluster, seeds
+import grpc
+from google.protobuf import json_format
 
-try:
-    import grpc
-    from google.protobuf import json_format
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
+from tests.lib import cluster, seeds
 
 FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync"]
 ANSWER_S = 10.0

@@ -1,20 +1,13 @@
 """Shared by the tests of access control: a cluster with users, and HTTP requests with any kind of credentials."""
 
 import json
-import sys
+
+import grpc
 
 from tests.e2e import support
-from tests.lib import cluster, etcd_rest
+from tests.lib import cluster, etcd_grpc, etcd_rest
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64
-
-try:
-    import grpc
-
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 PASSWORD = "secret"
 RpcError, Code = grpc.RpcError, grpc.StatusCode

@@ -12,6 +12,9 @@ import threading
 import time
 import urllib.parse
 
+import botocore.auth
+import botocore.session
+
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import pairs, put, wait_for_backup
 from tests.lib import certificates, cluster
@@ -19,15 +22,6 @@ from tests.lib.cluster import wait_for
 from tests.lib.s3_server import S3Server, error
 
 KEY, SECRET = "test-key", "test/secret+1"
-
-
-def import_botocore():
-    try:
-        import botocore.auth
-        import botocore.session
-    except ImportError as missing:
-        raise cluster.NotHere("install python3-botocore") from missing
-    return botocore
 
 
 class Buckets:
@@ -41,7 +35,6 @@ class Buckets:
         return path.strip()
 
     def connect(self, port, region="us-east-1"):
-        botocore = import_botocore()
         session = botocore.session.Session()
         for name in ("config_file", "credentials_file"):
             session.set_config_variable(name, os.devnull)
@@ -225,7 +218,6 @@ class OldVersionedBucket(backup_support.Case):
 
 class Signatures(backup_support.Case):
     def test_botocore_computes_the_same(self):
-        botocore = import_botocore()
         server = S3Server()
         self.addCleanup(server.stop)
         signer = botocore.auth.S3SigV4Auth(botocore.credentials.Credentials("test-key", "test-secret"), "s3", "us-east-1")

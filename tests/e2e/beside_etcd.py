@@ -11,12 +11,7 @@ from tests.e2e import support
 from tests.e2e.support import Case
 from tests.lib import cluster, relay
 from tests.lib.cluster import wait_for
-
-try:
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
+from tests.lib import etcd_grpc
 
 SOON_S = 3.0  # for what must happen; what must not happen is given as long
 

@@ -1,19 +1,12 @@
 #!/usr/bin/env tests/python
 """Deeply nested requests must not exhaust the proxy's stack.    deep_requests_test.py [--proxy PROGRAM] [TEST]"""
 
-import sys
+
+import grpc
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
-
-try:
-    import grpc
-
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
+from tests.lib import cluster, etcd_grpc
 
 REQUEST_TXN, SUCCESS = b"\x22", b"\x12"
 

@@ -5,22 +5,15 @@ its calls do, and tell each event once.    frozen_members_test.py [--proxy PROGR
 import base64
 import http.client
 import itertools
-import sys
 import threading
 import time
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, etcd_grpc
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64, try_post
 from tests.lib.relay import Relay
-
-try:
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 # The proxy's probes find a silent member within two intervals; the rest is for elections, on a busy machine.
 PROBES = "--health-check-interval=500ms"

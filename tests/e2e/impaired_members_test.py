@@ -6,19 +6,13 @@ impaired_members_test.py [--proxy PROGRAM] [TEST]"""
 import sys
 import time
 
+import grpc
+
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster, stalled_calls
+from tests.lib import cluster, etcd_grpc, stalled_calls
 from tests.lib.cluster import wait_for
 from tests.lib.go_cases import needs_go
-
-try:
-    import grpc
-
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 PATIENCE_S = 15.0
 STATUS, ALARM = "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Alarm"

@@ -14,13 +14,9 @@ from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
-try:
-    import grpc
+import grpc
 
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
+from tests.lib import etcd_grpc
 
 from tests.lib.etcd_grpc import ALL, message, one
 

@@ -2,20 +2,13 @@
 """What a mirror must not show: what was there before a write that this proxy has answered, and what a compaction made
 elsewhere took away.    mirror_truth_test.py [--proxy PROGRAM] [TEST]"""
 
-import sys
+
+import grpc
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster
+from tests.lib import cluster, etcd_grpc
 from tests.lib.cluster import wait_for
-
-try:
-    import grpc
-
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 

@@ -14,19 +14,13 @@ import select
 import signal
 import socket
 import struct
-import sys
 from typing import Any
 
 from tests.e2e import support
+from tests.e2e.odd_requests import OddRequests
 from tests.e2e.support import Case
 from tests.lib import cluster, dns_message, seeds
 from tests.lib.etcd_rest import b64, try_post
-
-try:
-    from tests.e2e.odd_requests import OddRequests
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 SEED = seeds.choose()
 REQUESTS = int(os.environ.get("REQUESTS", "3000"))

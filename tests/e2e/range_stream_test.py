@@ -8,13 +8,9 @@ from tests.e2e.support import Case
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 
-try:
-    import grpc
+import grpc
 
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
+from tests.lib import etcd_grpc
 
 from tests.lib.etcd_grpc import Answer, message, one
 

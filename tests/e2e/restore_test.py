@@ -5,24 +5,17 @@ restore_test.py [--proxy PROGRAM] [TEST]"""
 import json
 import shutil
 import socket
-import sys
+
+import grpc
 
 from tests.e2e import support
 from tests.e2e.support import Case
-from tests.lib import cluster, dns_message
+from tests.lib import cluster, dns_message, etcd_grpc
 from tests.lib.cluster import ctl, wait_for
 from tests.lib.etcd_rest import try_post
 from tests.lib.go_cases import needs_go
 from tests.lib.mirrors import attract
 from tests.lib.relay import Relay
-
-try:
-    import grpc
-
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
 
 PATIENCE_S = 20.0
 

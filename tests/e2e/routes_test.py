@@ -20,13 +20,9 @@ from tests.lib import certificates, cluster
 from tests.lib.cluster import ctl, wait_for
 from tests.lib.etcd_rest import b64
 
-try:
-    import grpc
+import grpc
 
-    from tests.lib import etcd_grpc
-except ImportError as missing:
-    print(f"skipped: {missing}")
-    sys.exit(cluster.SKIPPED)
+from tests.lib import etcd_grpc
 
 
 def setUpModule():

@@ -5,16 +5,15 @@ is cut off from the others and knows nothing new. Etcd's proxy takes the flag, a
 
 import sys
 
-from tests.lib import cluster, mirrors, network
+import grpc
+
+from tests.lib import cluster, etcd_grpc, mirrors, network
 from tests.lib.etcd_rest import try_post
 from tests.lib.relay import Relay
 
 try:
-    import grpc
-
-    from tests.lib import etcd_grpc
     network.enter()
-except (ImportError, cluster.NotHere) as missing:
+except cluster.NotHere as missing:
     print(f"skipped: {missing}")
     sys.exit(cluster.SKIPPED)
 

@@ -165,7 +165,7 @@ class Mistakes(SetupCase):
         self.sh(f"cmp copy/pki/ca.crt {host}/gatehouse/tls/ca.crt.old; touch {host}/gatehouse/prometheus.yml.old")
         # The rest of the proxy's script would change this machine.
         proxy_script = (cluster.ROOT / "packaging/debian/proxy/postrm").read_text()
-        self.sh(re.search(r"(?ms)^  if \[ -e /etc/gatehouse/bundle-id.*?^  fi$", proxy_script)[0].replace("/etc/", f"{host}/"))
+        self.sh(re.findall(r"(?ms)^  if \[ -e /etc/gatehouse/bundle-id.*?^  fi$", proxy_script)[0].replace("/etc/", f"{host}/"))
         script = "".join((cluster.ROOT / "packaging/debian" / name).read_text() for name in ("functions.sh", "tools/postrm"))
         self.sh(script.replace("@FUNCTIONS@", "set -- purge; purge_certificates member peer proxy").replace("/etc/", f"{host}/"))
         self.assertEqual(list(self.files(f"{host}/gatehouse")), [])

@@ -30,7 +30,7 @@ class Watcher:
     def __init__(self, seen: Seen, endpoint: str) -> None:
         self.seen, self.endpoint, self.next = seen, endpoint, 0
 
-    def run(self, transport: Callable[["Watcher"], None], endpoints: list[str], seed: float, over: threading.Event) -> None:
+    def run(self, transport: Callable[[Watcher], None], endpoints: list[str], seed: float, over: threading.Event) -> None:
         self.random = random.Random(seed)
         while not over.is_set():
             before = self.next

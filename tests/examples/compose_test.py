@@ -11,11 +11,7 @@ import sys
 
 from tests.examples import support
 
-try:
-    import yaml
-except ImportError:
-    print("skipped: python3-yaml is not there")
-    sys.exit(support.cluster.SKIPPED)
+import yaml
 
 
 def read(ports):

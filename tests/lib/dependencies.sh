@@ -10,26 +10,19 @@ require_declared() {
 }
 
 test_packages=(
-  python3 python3-yaml openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
+  openssl nghttp2-client libgrpc++-dev protobuf-compiler-grpc libgtest-dev libgmock-dev
   libcli11-dev iproute2 bind9-dnsutils dnsmasq-base git jq procps groff-base strace systemd zstd
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
-optional_test_packages=(python3-grpcio python3-etcd3 python3-pip)
-lint_packages=(clang-14 clang-format-14 clang-tidy-22 shellcheck)
-fuzz_packages=(clang-14 libclang-rt-14-dev)
+optional_test_packages=(python3-etcd3)
+lint_packages=(clang-22 clang-format-14 clang-tidy-22 shellcheck)
+fuzz_packages=(clang-22 libclang-rt-22-dev)
 browser_packages=(chromium)
 network_packages=(nftables)
-s3_packages=(python3-botocore)
 chroot_packages=(debootstrap dpkg-dev file)
-# A JDK or Node.js from another source serves as well, and Debian's packages may conflict with it.
-clients_packages=(python3-pip)
-command -v javac >/dev/null || clients_packages+=(default-jdk-headless)
-command -v mvn >/dev/null || clients_packages+=(maven)
-node_packages=()  # for ESLint, the Node.js client and the JavaScript examples
-command -v npm >/dev/null || node_packages+=(nodejs npm)
 optional_packages=(
-  "${optional_test_packages[@]}" "${fuzz_packages[@]}" "${browser_packages[@]}" "${chroot_packages[@]}" "${clients_packages[@]}"
-  "${s3_packages[@]}" "${lint_packages[@]}" "${node_packages[@]}"
+  "${optional_test_packages[@]}" "${fuzz_packages[@]}" "${browser_packages[@]}" "${chroot_packages[@]}"
+  "${lint_packages[@]}"
 )
 
 tests_packages=("${test_packages[@]}" "${optional_test_packages[@]}")

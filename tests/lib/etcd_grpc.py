@@ -1,4 +1,4 @@
-"""etcd's gRPC API for tests, on Debian's python3-grpcio, with messages encoded here: what is sent is exactly what the
+"""etcd's gRPC API for tests, on grpcio, with messages encoded here: what is sent is exactly what the
 test says, fields that no client library knows included.
 
 Raises ImportError where there is no grpcio: a test that needs it is skipped then.

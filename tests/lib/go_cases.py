@@ -7,14 +7,12 @@ only these in the integration stage. Started in any other way, a script runs all
 import os
 import unittest
 from collections.abc import Sequence
-from typing import TypeVar
 
 VARIABLE = "GATEHOUSE_GO_CASES"
 ONLY, NONE = "only", "none"
-Marked = TypeVar("Marked")
 
 
-def needs_go(test: Marked) -> Marked:
+def needs_go[Marked](test: Marked) -> Marked:
     """Marks a test method, or a class with all of its methods."""
     test.needs_go = True  # type: ignore[attr-defined]
     return test

@@ -32,7 +32,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The lines of the latest release have passed. This baseline moves only with a release.
 RELEASE = (ROOT / "tests/lib/latest_release").read_text(encoding="utf-8").strip()
 BEFORE_LINTERS = "ea38c88"  # 0.1.0; its files are not required to pass as a whole
-CLANG = 14  # the oldest supported version, which also builds the fuzz targets
+CLANG = 22  # the oldest supported version, which also builds the fuzz targets
 CLANG_FORMAT = 14  # other versions lay out code differently
 CLANG_TIDY = 22  # skips the system headers, which took older versions three quarters of their time
 SKIPPED = 77
@@ -125,11 +125,14 @@ def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
 def clang_commands(build: pathlib.Path, flags: str) -> dict[pathlib.Path, list[dict[str, str]]]:
     """Each unit's entries in the compilation database, adapted to Clang."""
     commands: dict[pathlib.Path, list[dict[str, str]]] = {}
+    # Left alone, Clang would take the standard library of the system's GCC, which may be older than the build's.
+    gcc = os.path.dirname(subprocess.check_output(["g++", "-print-libgcc-file-name"], text=True))
     for entry in json.loads((build / "compile_commands.json").read_text()):
         # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
         entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess| --record-gcc-switches", "", entry["command"])
+        entry["command"] = entry["command"].replace(" -munroll-only-small-loops", "")
         entry["command"] = re.sub(r" -f(no-exceptions|\w+-sections)", "", entry["command"])  # not every build has these
-        entry["command"] += f" -Wno-unknown-warning-option -Qunused-arguments {flags}"
+        entry["command"] += f" --gcc-install-dir={os.path.realpath(gcc)} -Wno-unknown-warning-option -Qunused-arguments {flags}"
         commands.setdefault(pathlib.Path(entry["directory"], entry["file"]), []).append(entry)
     return commands
 
@@ -216,8 +219,7 @@ def clang(build: pathlib.Path) -> int:
     program = tool("clang++", CLANG)
     inputs = subprocess.check_output(["ninja", "-C", build, "-t", "inputs", "fuzz-targets"], text=True)
     fuzzed = {build / name for name in shlex.split(inputs)}
-    # Clang 14 refuses GCC's -ftrivial-auto-var-init=zero.
-    commands = clang_commands(build, "-fsyntax-only -Wthread-safety -ftrivial-auto-var-init=uninitialized")
+    commands = clang_commands(build, "-fsyntax-only -Wthread-safety")
     entries = {unit: commands[unit][0] for unit, names in sources_by_unit(build).items()
                if unit.suffix == ".cc" and (unit in fuzzed or not any(name.startswith("tests/") for name in names))}
     files = files_by_unit(build / "clang/compile_commands.json", list(entries.values()))

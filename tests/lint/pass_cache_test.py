@@ -22,7 +22,7 @@ SOURCE = '#include "types.h"\nResult half(int number) { return number / 2; }\n'
 CONFIGURATION = "HeaderFilterRegex: '.*'\nChecks: -*,bugprone-integer-division"
 PROJECT = {
     "CMakeLists.txt": """
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(sample CXX)
         set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
         add_compile_options(-Werror)

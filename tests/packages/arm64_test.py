@@ -24,7 +24,7 @@ BUILD = """source cmake/dependencies.sh; source cmake/build.sh; cmake/arm64-sysr
 class Arm64(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        containers.require(QEMU, "aarch64-linux-gnu-g++")
+        containers.require(QEMU, "micromamba")
         # The programs sign every return address, and emulating the architecture's cipher for that would take most of the time.
         os.environ["QEMU_CPU"] = "max,pauth-impdef=on"
         cls.work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="gatehouse-arm64-")))

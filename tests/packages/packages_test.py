@@ -13,6 +13,8 @@ import tempfile
 import time
 import urllib.request
 
+import yaml
+
 from tests.lib import cluster, etcd_rest
 from tests.lib.etcd_rest import b64
 from tests.packages import chroot, existing_etcd
@@ -230,11 +232,6 @@ def manual_commands():
 def check_monitoring(debian):
     """Each target of the Prometheus configuration answers with metrics."""
     text = (debian.root / "etc/gatehouse/prometheus.yml").read_text(encoding="utf-8")
-    try:
-        import yaml
-    except ImportError:
-        print("python3-yaml is not there: what Prometheus would scrape is not tried")
-        return
     config = yaml.safe_load(text)
     source, installed = cluster.ROOT / "dashboards", debian.root / "usr/share/gatehouse"
     for pattern in ("prometheus/*.rules.yml", "grafana/*.json"):

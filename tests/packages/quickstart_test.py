@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """Runs the README's commands on a minimal Debian from debootstrap, with the files that Git tracks in this work tree.
+The compiler, CMake and Python come from cmake/install-toolchain.
 
 Only downloaded packages and a compiler cache are reused between runs. After a failure, the system is kept for --repeat."""
 
@@ -24,6 +25,7 @@ ANSWERED = ("/v3/kv/range", "/v3/watch", "gatehousectl", "Cached reads", "A shar
 USER, USER_ID = "tester", 23790
 # The system shares the host's network to reach Debian's archive, so its tests avoid the ports of the host's tests.
 PORTS = "4000-12000"
+TOOLCHAIN = chroot.BASES / "toolchain"  # has the same path inside the system
 # Runs in new mount and PID namespaces. It uses pivot_root because the kernel refuses user namespaces after chroot, and
 # some tests need them. The shell remains as process 1 to reap orphans.
 ENTER = """
@@ -34,7 +36,8 @@ mount -t sysfs -o ro sysfs sys
 mount -t devpts -o ptmxmode=666 devpts dev/pts
 mount -t tmpfs tmpfs dev/shm
 mount --bind "$2" var/cache/ccache
-shift 2
+mount --bind --mkdir "$3" ".$3"
+shift 3
 pivot_root . mnt
 umount --lazy /mnt
 ulimit -S -n 1024
@@ -54,6 +57,7 @@ class System:
 
     def create(self) -> None:
         self.remove()
+        fetch_toolchain()
         debian = chroot.fresh(self.release, self.root)
         (self.root / "etc/dpkg/dpkg.cfg.d/no-sync").write_text("force-unsafe-io\n", encoding="utf-8")
         (self.root / "etc/hosts").write_text(f"127.0.0.1 localhost\n127.0.1.1 {os.uname().nodename}\n", encoding="utf-8")
@@ -102,11 +106,13 @@ class System:
         cache, size = self.compiler_cache()
         # The locale is part of the compiler cache's keys.
         variables = {name: value for name, value in os.environ.items() if re.fullmatch(r"LANG|LC_\w+|https?_proxy", name)}
-        variables |= {"CCACHE_DIR": "/var/cache/ccache", "CCACHE_MAXSIZE": size, "GATEHOUSE_TEST_PORTS": PORTS}
-        login = ["su", "--login", f"--whitelist-environment={','.join(variables)}", self.user, "-c", f"cd gatehouse && {command}"]
+        variables |= {"CCACHE_DIR": "/var/cache/ccache", "CCACHE_MAXSIZE": size, "GATEHOUSE_TEST_PORTS": PORTS,
+                      "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(TOOLCHAIN / "wheels")}
+        login = ["su", "--login", f"--whitelist-environment={','.join(variables)}", self.user, "-c",
+                 f"PATH={shlex.quote(str(TOOLCHAIN))}/bin:$PATH && cd gatehouse && {command}"]
         began, lines = time.monotonic(), []
         with subprocess.Popen([*cluster.DIE_WITH_PARENT, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-euc",
-                               ENTER, "sh", self.root, cache, *login], env=chroot.ENVIRONMENT | variables,
+                               ENTER, "sh", self.root, cache, TOOLCHAIN, *login], env=chroot.ENVIRONMENT | variables,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               errors="replace") as process:
             for line in process.stdout or ():
@@ -115,6 +121,13 @@ class System:
         if process.returncode != 0:
             raise AssertionError(f"{command} exited with {process.returncode} in {self.root}")
         return lines
+
+
+def fetch_toolchain() -> None:
+    if shutil.which("micromamba") is None:
+        raise cluster.NotHere("micromamba is not installed")
+    run(cluster.ROOT / "cmake/install-toolchain", TOOLCHAIN)
+    run(sys.executable, "-m", "pip", "download", "--dest", TOOLCHAIN / "wheels", "--requirement", cluster.ROOT / "tests/requirements.txt")
 
 
 def tracked_files():

@@ -42,11 +42,11 @@ class Test:
         # Units of an earlier configuration may name files that are gone.
         return [name for name in re.findall(r'"(.*)"', units) if (ROOT / name).exists()]
 
-    def renamed(self, suffix: str) -> "Test":
+    def renamed(self, suffix: str) -> Test:
         definition = re.sub(rf'(?m)^(\w+\((?:\[=+\[|"){re.escape(self.name)})', rf"\1{suffix}", self.definition)
         return dataclasses.replace(self, name=self.name + suffix, definition=definition)
 
-    def with_environment(self, **variables: str) -> "Test":
+    def with_environment(self, **variables: str) -> Test:
         """CTest adds these to the test's variables, and to those of earlier calls."""
         changes = ";".join(f"{name}=set:{value}" for name, value in variables.items())
         line = f'set_tests_properties("{self.name}" PROPERTIES ENVIRONMENT_MODIFICATION "{changes}")\n'

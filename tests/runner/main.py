@@ -79,8 +79,8 @@ class Runner:
         began = time.monotonic()
         if preset == "fuzz":
             shell("install_dependencies", *STAGES["fuzz"].packages)
-            if not shutil.which("clang++-14"):
-                self.report.skip("fuzz/*", "clang++-14 is not installed")
+            if not shutil.which("clang++-22"):
+                self.report.skip("fuzz/*", "clang++-22 is not installed")
                 return
         by_stage = {name: self.select(name, preset, self.registered(preset)) for name in names}
         if not (self.options.include or self.options.exclude):

@@ -8,16 +8,16 @@ from xml.etree import ElementTree
 # How scripts, unittest and GoogleTest report that they skipped a test or a part of one.
 SKIP_REASON = re.compile(r"(?:^skipped: | is skipped: |(?:^|\.\.\. )skipped ['\"]|: Skipped\n)(.*?)['\"]?$", re.MULTILINE)
 REMEDIES = {
-    r"ESLint": "install Node.js 18.18 or later with npm, and allow access to an npm registry",
+    r"ESLint": "install Node.js 26 with npm, and allow access to an npm registry",
     r"shellcheck": "install shellcheck",
-    r"\b[Gg]o\b": "install Go 1.26 or later and put it on PATH; it needs access to a module proxy",
-    r"clang": "install clang-14, clang-format-14 and clang-tidy-22 (Debian 12 has them)",
+    r"\b[Gg]o\b": "install Go 1.27 or later and put it on PATH; it needs access to a module proxy",
+    r"clang": "install clang-22, clang-format-14 and clang-tidy-22 (Debian 12 has them)",
     r"Git|git\b": "run the tests in a full Git clone",
     r"\broot\b|namespace|process spaces|ptrace": "run the tests as root",
-    r"grpc|etcd3": "install python3-grpcio and python3-etcd3",
+    r"etcd3": "install python3-etcd3",
     r"descriptors": "raise the limit of open files (ulimit -n)",
     r"IPv6": "enable IPv6 on the loopback interface",
-    r"cannot be installed": "install python3-pip and allow access to a package index",
+    r"cannot be installed": "allow access to a package index",
 }
 
 

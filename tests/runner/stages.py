@@ -38,7 +38,7 @@ STAGES = {
     "default": Stage("most unit tests, released data and the main tests of whole programs",
                      needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=4),
     "lint": Stage("linters on the lines since the latest release, and clang's syntax check", (r"lint/(?!includes$).*",),
-                  packages=("lint", "node"), jobs_per_core=1),
+                  packages=("lint",), jobs_per_core=1),
     "integration": Stage("the rest of CI's release build: simulator seeds, faults, overload, and comparisons with etcd 3.7 and the "
                          "latest release", (
         # Too much CPU for the default stage.
@@ -58,7 +58,7 @@ STAGES = {
         r"ctl/differential-member", r"cluster/(autopilot_)?mixed", r"clients/go-member", r"crash/cluster-five", r"e2e/certificate_table",
         r"cluster/(encodings|history_mixed)", r"clients/(scenarios|comparison|neighbors)-brief", r"network/brief", r".*-go",
         r"dashboards/(rules|states|prometheus|overview)", r"compatibility/(flags|routes|metrics)",
-    ), packages=("clients", "node", "network"), jobs_per_core=2,
+    ), packages=("network",), jobs_per_core=2,
         needs=(ETCD_37, ETCD_36, GO_CLIENT, *DRIVERS, HISTORY_CHECKER, NGINX_HAPROXY_PROMETHEUS)),
     "asan": Stage("unit tests and a cluster with faults under AddressSanitizer and UndefinedBehaviorSanitizer",
                   (r"asan/cluster",), presets=("asan-ubsan",), needs=(HISTORY_CHECKER,), jobs_per_core=1),
@@ -72,10 +72,10 @@ STAGES = {
         r"e2e/(slow_clients|discovery|registration|grpc_proxy_cache|odd_requests|memory|slow_disk)",
         r"e2e/(client_limits|range_stream|serializable_ordering|tracing|compaction|gone_clients)",
         r"examples/(?!zero-downtime).*", r"dashboards/(?!.*soak).*", r"bench/operations", r"e2e/(openapi|backup_faults|backup_s3)", r"ui/.*",
-    ), packages=("clients", "node"), targets=("all",), needs=(
+    ), targets=("all",), needs=(
         ETCD_37, ETCD_36, GO_CLIENT, HISTORY_CHECKER, DASHBOARD_VALIDATOR, NGINX_HAPROXY_PROMETHEUS)),
     "network": Stage("client libraries during faults, proxied against direct clients, and clusters with DNS names, firewalls and delay",
-                     (r"clients/(scenarios|endurance|comparison|neighbors|restart|apiserver)", r"network/.*"), packages=("clients", "node", "network"),
+                     (r"clients/(scenarios|endurance|comparison|neighbors|restart|apiserver)", r"network/.*"), packages=("network",),
                      needs=(ETCD_37, *DRIVERS)),
     "compatibility": Stage("a rolling upgrade from the latest release, its recording, and set-ups of earlier releases", (
         r"compatibility/(?!differences$).*", r"e2e/(stolen_host|released_setups)",
@@ -94,7 +94,7 @@ STAGES = {
 }
 # What single tests need besides. It is fetched only if they run.
 EXTRAS = {
-    r"e2e/backup_s3": Stage("S3 servers", packages=("s3",), needs=S3_SERVERS),
+    r"e2e/backup_s3": Stage("S3 servers", needs=S3_SERVERS),
     r"ui/.*": Stage("Chromium", packages=("browser",)),
     r"guest/.*|examples/zero-downtime": Stage("qemu and the latest release", packages=("guest",), needs=(LATEST_RELEASE,)),
 }

@@ -16,7 +16,7 @@ import stages
 from report import Report
 
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sample NONE)
 enable_testing()
 add_test(NAME e2e/new COMMAND echo "test_case (Suite) ... skipped 'needs root'")
@@ -124,7 +124,7 @@ class Tools(unittest.TestCase):
         self.configure()
         report = self.report("new")
         self.assertEqual(report.skips, {"needs root": ["e2e/new (in part)"], "Go is not installed": ["sim/new-soak"]})
-        self.assertIn("To enable: install Go 1.26", report.text(strict=False))
+        self.assertIn("To enable: install Go 1.27", report.text(strict=False))
         self.assertTrue(report.succeeded(strict=False))
         self.assertFalse(report.succeeded(strict=True))
 

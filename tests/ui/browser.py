@@ -20,7 +20,7 @@ def find():
     if path is None:
         print("Chromium is not there, which leaves these tests out")
         sys.exit(cluster.SKIPPED)
-    done = subprocess.run([HERE.parent / "lib/pip_install", sys.executable, "playwright", "playwright==1.65.2"],
+    done = subprocess.run([HERE.parent / "lib/pip_install", sys.executable, "playwright", "playwright==1.66.1"],
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         print(f"Playwright is not there, which leaves these tests out: {done.stderr.strip()}")

@@ -11,9 +11,7 @@ const LOCK_TTL_S = 600;
 const clients = new Map();
 const locks = new Map();
 
-// Node.js 18 has no zlib.crc32, but a gzip stream ends with the checksum and the size.
-const crc32 = zlib.crc32 ?? (bytes => zlib.gzipSync(bytes, { level: 0 }).subarray(-8).readUInt32LE());
-const entry = kv => (kv ? [kv.key.toString(), Number(kv.mod_revision), crc32(kv.value)] : null);
+const entry = kv => (kv ? [kv.key.toString(), Number(kv.mod_revision), zlib.crc32(kv.value)] : null);
 const listing = (count, kvs) => ({ count: Number(count), kvs: kvs.map(entry) });
 const answer = (response, ...lists) => ({ revision: Number(response.header.revision), lists });
 

@@ -1,7 +1,7 @@
 // What `build_go 3.6` builds: the server to which clusters of 3.7 can be downgraded.
 module gatehouse.test/oracle36
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/server/v3
 

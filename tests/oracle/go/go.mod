@@ -1,7 +1,7 @@
 // What build_go builds: etcd's server and its two command-line tools, at the version whose behaviour is ours.
 module gatehouse.test/oracle
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	go.etcd.io/etcd/etcdctl/v3

@@ -1,6 +1,6 @@
 module bbolt_check
 
-go 1.23
+go 1.27.0
 
 require go.etcd.io/bbolt v1.4.3
 
