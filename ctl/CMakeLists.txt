@@ -2,7 +2,7 @@
 # For backups and data directories (database_file.cc, data_directory.cc and what includes them) it links rooms of the
 # member, which know those files.
 
-gatehouse_library(ctl
+gatehouse_library(ctl COLD
   SOURCES cli/completion.cc cli/discovery.cc cli/dispatch.cc cli/findings.cc cli/flags.cc cli/go_text.cc cli/help.cc
           cli/invocation.cc cli/json.cc cli/man.cc cli/output.cc cli/process.cc cli/progress.cc cli/statistics.cc
           cli/words.cc client/connections.cc client/http_get.cc client/key_pair.cc client/lease_renewer.cc
@@ -37,8 +37,6 @@ set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc
 gatehouse_units(transfer_units ctl_transfer ${transfer})
 target_sources(ctl PRIVATE ${transfer_units})
 set_property(TARGET ctl APPEND PROPERTY GATEHOUSE_SOURCES ${transfer})
-# The tool waits for servers, so -O2 would only lengthen the build.
-target_compile_options(ctl PRIVATE $<$<CONFIG:Release>:-O1>)
 
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
 

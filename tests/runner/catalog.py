@@ -43,7 +43,7 @@ class Test:
         return [name for name in re.findall(r'"(.*)"', units) if (ROOT / name).exists()]
 
     def renamed(self, suffix: str) -> Test:
-        definition = re.sub(rf'(?m)^(\w+\((?:\[=+\[|"){re.escape(self.name)})', rf"\1{suffix}", self.definition)
+        definition = re.sub(rf'(?m)^(\w+\("{re.escape(self.name)})', rf"\1{suffix}", self.definition)
         return dataclasses.replace(self, name=self.name + suffix, definition=definition)
 
     def with_environment(self, **variables: str) -> Test:
@@ -71,9 +71,9 @@ def read(build: pathlib.Path, directory: pathlib.Path | None = None) -> list[Tes
     for line in file.read_text(encoding="utf-8").splitlines(keepends=True):
         if found := re.match(r'subdirs\("(.*)"\)', line):
             tests += read(build, directory / found[1])
-        elif found := re.match(r'include\(".*/([^/]+?)(?:\[\d+\]|_[0-9a-f]{8})_include\.cmake"\)', line):
+        elif found := re.match(r'include\(".*/([^/]+?)_[0-9a-f]{8}_include\.cmake"\)', line):
             tests.append(Test(found[1], build, directory, line, is_gtest=True))
-        elif found := re.match(r"add_test\(\[=+\[(.*?)\]=+\] ", line):
+        elif found := re.match(r'add_test\("(.*?)" ', line):
             place = f'set_tests_properties("{found[1]}" PROPERTIES WORKING_DIRECTORY "{directory}")\n'
             tests.append(Test(found[1], build, directory, line + place))
         elif line.startswith("set_tests_properties("):
