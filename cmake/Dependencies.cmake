@@ -197,6 +197,8 @@ if(GATEHOUSE_TESTS)
   target_link_libraries(grpcpp INTERFACE ${GRPCPP_LIBRARY} ${GRPC_LIBRARY} ${GPR_LIBRARY})
   # Its headers use some of Abseil, which only GNU ld finds through the libraries above.
   target_link_options(grpcpp INTERFACE -fuse-ld=bfd LINKER:--copy-dt-needed-entries)
+  # Debian 12's Abseil includes <ciso646>, which warns that it is obsolete.
+  target_compile_options(grpcpp INTERFACE -Wno-cpp)
   if(Protobuf_VERSION VERSION_GREATER_EQUAL 4)
     # Otherwise its mutexes call a function that a release build of a recent Abseil may not export.
     target_compile_definitions(grpcpp INTERFACE NDEBUG)
