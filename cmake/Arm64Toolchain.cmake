@@ -16,7 +16,10 @@ set(CMAKE_FIND_ROOT_PATH_MODE_PACKAGE ONLY)
 set(sysroot_libraries ${CMAKE_SYSROOT}/usr/lib/aarch64-linux-gnu)
 set(ENV{PKG_CONFIG_SYSROOT_DIR} ${CMAKE_SYSROOT})
 set(ENV{PKG_CONFIG_LIBDIR} ${sysroot_libraries}/pkgconfig)
-# The compiler would prefer its own copy of glibc, which gets no security updates.
+# The compiler does not know Debian's directories for each architecture.
+set(CMAKE_LIBRARY_ARCHITECTURE aarch64-linux-gnu)
+set(CMAKE_C_FLAGS_INIT "-idirafter =/usr/include/aarch64-linux-gnu")
+set(CMAKE_CXX_FLAGS_INIT "${CMAKE_C_FLAGS_INIT}")
 set(CMAKE_EXE_LINKER_FLAGS_INIT "-B${sysroot_libraries} -Wl,-rpath-link,${sysroot_libraries}")
 
 # The build runs the programs that write manual pages, and CTest runs the unit tests.
