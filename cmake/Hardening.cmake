@@ -25,4 +25,4 @@ endforeach()
 # command line, and miss in every other clone.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--record-gcc-switches>)
 
-add_link_options(-pie LINKER:-z,relro,-z,now,-z,noexecstack)
+add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie> LINKER:-z,relro,-z,now,-z,noexecstack)
