@@ -170,6 +170,8 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   void fail(const Status& status) { handler_.on_finish({status, {}, rpc::Executed::kNo}); }
 
   void on_initial_metadata(const rpc::Metadata& metadata) override {
+    // That of a read says who has answered it, which a refused attempt cannot.
+    if (path_ == client::kRange.path && metadata.empty()) return;
     if (!std::exchange(metadata_delivered_, true)) handler_.on_initial_metadata(metadata);
   }
   void on_message(std::string_view message) override {

@@ -72,6 +72,13 @@ class CachedRead(Case):
         self.assertEqual(source("POST", "/v3/kv/range?key=/other&encoding=text"), "miss")
         self.assertIsNone(source("GET", "/v3/key?key=/motd", int(self.members.endpoint.rpartition(":")[2])))
 
+    def test_the_read_that_logs_in_has_the_header_too(self):
+        for words in (["user", "add", "root:pw"], ["user", "grant-role", "root", "root"], ["put", "/motd", "hello"], ["auth", "enable"]):
+            self.assertEqual(command(os.environ["GATEHOUSECTL"], f"--endpoints={self.members.endpoint}", *words).returncode, 0)
+        proxy = self.proxy(self.members.endpoints, "--user=root:pw")
+        done = command("curl", "-si", "-u", "root:pw", f"{proxy.endpoint}/v3/key?key=/motd")
+        self.assertRegex(done.stdout, r"(?s)^HTTP/1.1 200.*X-Gatehouse-Cache: miss.*hello")
+
 
 class Mistakes(support.Case):
     def assert_refused(self, flags, cause):
