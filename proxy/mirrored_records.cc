@@ -12,7 +12,7 @@ std::string access_problem(const mirror::Mirror& records, bool is_public) {
   const mirror::Audience audience = records.condition().audience;
   if (audience == mirror::Audience::kDenied) {
     return std::string("authentication requires ") + (is_public ? "" : "--dns-public and ") +
-           "a --user who may read the prefix " + records.prefix();
+           "a --user, with the right password, who may read the prefix " + records.prefix();
   }
   return records.state() == mirror::State::kGuarded && !is_public
              ? "authentication requires --dns-public"

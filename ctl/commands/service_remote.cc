@@ -289,7 +289,8 @@ Exit change_remote_host(bool drained, Invocation& in, Client& client) {
   codec::JsonWriter json;
   json.begin_object().field("host", host.name).end_object();
   const auto say = [&](Output& out) {
-    out.line("Host " + escape_cell(host.name) + (drained ? " drained" : " resumed"));
+    out.line("Host " + escape_cell(host.name + " (" + host.address + ")") +
+             (drained ? " drained" : " resumed"));
   };
   return emit_services(in, *JsonValue::parse_object(json.take()), {.simple = say, .table = say});
 }

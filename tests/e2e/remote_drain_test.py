@@ -29,7 +29,7 @@ class RemoteDrain(HostCase):
 
     def test_it_lasts_until_it_is_resumed(self):
         proxy = self.start()
-        self.assertEqual(self.remote("drain", HOST, "--reason=ssh hangs")[:2], (0, f"Host {HOST} drained\n"))
+        self.assertEqual(self.remote("drain", HOST, "--reason=ssh hangs")[:2], (0, f"Host {HOST} (127.0.0.1) drained\n"))
         self.assertEqual(self.records(), [])
         self.assertEqual(self.settle(a_web="drained", a_db="drained")["a_web"]["reason"], "ssh hangs")
         revision = json.loads(self.admin("get x -w json"))["header"]["revision"]
