@@ -144,7 +144,7 @@ def command_sections(ctl: pathlib.Path, path: list[str]) -> Iterator[str]:
 def commands_page(ctl: pathlib.Path) -> Iterator[str]:
     """Lists every flag under its command, which tests/compatibility/flags_test.py relies on."""
     yield from ("# gatehousectl command reference", NOTICE)
-    yield "See [gatehousectl](tool.md) for an introduction and exit codes. Commands that take arguments have a usage line."
+    yield "See [gatehousectl](options.md#gatehousectl) for an introduction and exit codes. Commands that take arguments have a usage line."
     yield from ("## Global flags", flag_table(output(ctl, "options").partition("\n\n")[2]))
     yield from command_sections(ctl, [])
 
