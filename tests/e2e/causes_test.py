@@ -88,7 +88,7 @@ class Causes(support.Case):
         for line in ("user add root:pw", "user grant-role root root", "user add app:pw", "role add app", "user grant-role app app",
                      "role grant-permission app read --prefix /app/", "auth enable"):
             cluster.ctl(member, *line.split())
-        for flags, cause in ((["--mirror=/secret"], "the proxy needs a --user, with the right password, who may read it"),
+        for flags, cause in ((["--mirror=/secret"], "the proxy needs a --user who may read it"),
                              (["--mirror=/app/,/secret", "--user=app:pw"], "the proxy's --user may not read it")):
             proxy = self.proxy([member.endpoint], *flags)
             expected = (200, f"[!]mirror /secret: {cause}\n[+]linearizable_read ok\nok\n")
@@ -127,7 +127,7 @@ class Causes(support.Case):
             port = cluster.free_port()
             return self.proxy([member.endpoint], f"--dns-addr=127.0.0.1:{port}", "--dns-zones=cluster.local", *flags), port
 
-        reader = "a --user who may read the prefix /skydns/"
+        reader = "a --user, with the right password, who may read the prefix /skydns/"
         for flags, needed in ((["--user=root:pw"], "--dns-public"), ([], f"--dns-public and {reader}"),
                               (["--user=app:pw", "--dns-public"], reader)):
             proxy, port = start(*flags)

@@ -72,7 +72,9 @@ class Recipes(AgentCase):
         self.assertIn("client_max_body_size", self.assert_logs(proxy, "exit code 1", 30))
         self.admin("del --prefix /skydns/")
         self.assert_logs(proxy, "min-instances is 1", 30)
-        self.assertEqual((fragment.read_text(), self.answer()), (good, "a"))
+        # nginx checks the fragment in its place, so each attempt puts the invalid one there for a moment.
+        wait_for(lambda: fragment.read_text() == good, "the last valid fragment")
+        self.assertEqual(self.answer(), "a")
         fragment.write_text("a broken file does not block the repair")
         self.admin("put /config/web/max-body 2m")
         self.register("b")

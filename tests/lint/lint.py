@@ -126,7 +126,7 @@ def clang_commands(build: pathlib.Path, flags: str) -> dict[pathlib.Path, list[d
     """Each unit's entries in the compilation database, adapted to Clang."""
     commands: dict[pathlib.Path, list[dict[str, str]]] = {}
     # Left alone, Clang would take the standard library of the system's GCC, which may be older than the build's.
-    gcc = os.path.dirname(subprocess.check_output(["g++", "-print-libgcc-file-name"], text=True))
+    gcc = os.path.dirname(output_of("g++", "-print-libgcc-file-name"))
     for entry in json.loads((build / "compile_commands.json").read_text()):
         # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
         entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess| --record-gcc-switches", "", entry["command"])
