@@ -48,7 +48,7 @@ class Encoder:
         return self.record(field.number, b"outside" if wire_type(field) == BYTES else 1)
 
     def occurrences(self, field, value) -> list[bytes]:
-        if field.label == Field.LABEL_REPEATED:
+        if field.is_repeated:
             return [self.record(field.number, self.encode(field.message_type, each) if field.message_type else each)
                     for each in value or ()]
         if value is None and (field.containing_oneof or field.message_type or not self.sometimes()):

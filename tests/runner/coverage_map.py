@@ -88,9 +88,9 @@ ROWS = {
     "member/wal": f"{FILES} cluster/deleted_files",
     "member/watch": f"{STORE} e2e/watch_* e2e/idle_watchers e2e/large_delete",
 
-    "proxy": f"{REQUEST_PATH} {ROUTES} e2e/routes e2e/tls e2e/signals e2e/lifecycle e2e/upgrade e2e/metrics compatibility/metrics",
+    "proxy": f"{REQUEST_PATH} {ROUTES} e2e/first_minute e2e/routes e2e/tls e2e/signals e2e/lifecycle e2e/upgrade e2e/metrics compatibility/metrics",
     "proxy/admin": f"{ROUTES} e2e/metrics e2e/causes",
-    "proxy/host": f"{SERVICES} e2e/upgrade sim/seeds",
+    "proxy/host": f"{SERVICES} e2e/discovery_guide e2e/upgrade sim/seeds",
     "proxy/host/templates": "e2e/template* e2e/discovery_consumers sim/seeds",
     "proxy/discovery": "e2e/in_place e2e/wrong_cluster",
     "proxy/host/dns": "e2e/dns* e2e/discovery_consumers sim/seeds",
