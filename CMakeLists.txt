@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(gatehouse VERSION 0.6.0 LANGUAGES C CXX)
+project(gatehouse VERSION 0.7.0 LANGUAGES C CXX)
 
 set(oldest_GNU 16)
 set(oldest_Clang 22)

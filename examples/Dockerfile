@@ -1,7 +1,7 @@
 # Builds the image of packaging/image on any machine with Docker. From the top of the tree:
 #
-#   docker build -f examples/Dockerfile -t gatehouse:0.6.0 .
-#   docker build -f examples/Dockerfile -t gatehouse:0.6.0-nonroot --target nonroot .
+#   docker build -f examples/Dockerfile -t gatehouse:0.7.0 .
+#   docker build -f examples/Dockerfile -t gatehouse:0.7.0-nonroot --target nonroot .
 FROM debian:12 AS build
 COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY . /gatehouse

@@ -58,7 +58,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: gatehouse-member}
       containers:
         - name: member
-          image: gatehouse:0.6.0-nonroot
+          image: gatehouse:0.7.0-nonroot
           imagePullPolicy: IfNotPresent
           command: [gatehouse-member]
           env:

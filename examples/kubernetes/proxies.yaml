@@ -53,7 +53,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: gatehouse:0.6.0-nonroot
+          image: gatehouse:0.7.0-nonroot
           imagePullPolicy: IfNotPresent
           command: [gatehouse-proxy]
           env:

@@ -28,7 +28,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: restore
-          image: gatehouse:0.6.0-nonroot  # use the repository in your registry
+          image: gatehouse:0.7.0-nonroot  # use the repository in your registry
           envFrom:
             - secretRef: {name: gatehouse-backup}
           env:

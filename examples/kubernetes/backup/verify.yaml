@@ -22,7 +22,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: verify
-              image: gatehouse:0.6.0-nonroot
+              image: gatehouse:0.7.0-nonroot
               envFrom:
                 - secretRef: {name: gatehouse-backup}
               command: [gatehousectl, backup, verify, $(ETCD_BACKUP_TO), --work-dir=/scratch, --max-age=1h]
