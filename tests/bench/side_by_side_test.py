@@ -57,7 +57,7 @@ class RecordTest(unittest.TestCase):
                  "| put | 16 x 16 | etcd 9.9.9 | 1,000 | 1..2 | 6 | 7 | 8.00 |", "| put | 16 x 16 | ratio | 77.70 | | 1 | 1 | 1 |",
                  side_by_side.verdict("put", 1, 2, at_least=True), ""]
         side_by_side.record(publish.ONE, "\n".join(lines), root)
-        results, readme, page, chart = ((root / path).read_text(encoding="utf-8") for path in paths)
+        results, readme, page, chart, _ = ((root / path).read_text(encoding="utf-8") for path in paths)
         self.assertEqual((results.count(publish.ONE), results.count(publish.THREE), results.count("MISSED")), (1, 1, 0))
         self.assertIn("p99 latency, ms | not measured | not measured |", readme)
         self.assertIn("| Put, 16 × 16 | 77,700 (1–2) | 1,000 (1–2) | 4 / 7 | 5.00 / 8.00 |", page)
