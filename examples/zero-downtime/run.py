@@ -134,7 +134,7 @@ class Site:
         self.workstation.expect_failure(show(self.workstation, *manual.blocks(PAGE, "Deploy")), "is not healthy")
         self.settle(self.clones[1:], 2)
         self.copy_release(2)
-        run(self.clones[0], *manual.blocks("services.md", "Draining"))
+        run(self.clones[0], manual.blocks("services.md", "Draining")[0])
         self.settle(self.clones, 2)
 
     def reboot(self) -> None:
