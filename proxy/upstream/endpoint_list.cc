@@ -121,8 +121,11 @@ void EndpointList::set_names(const std::vector<std::string>& names, uint64_t now
   const std::vector<Name> before = std::exchange(names_, {});
   for (const std::string& text : names) {
     if (find(text) != nullptr) continue;
-    const Name* const known = find_in(before, text, &Name::text);
-    names_.push_back(known != nullptr ? *known : Name{text, {Row{.lost_ms = now_ms}}});
+    if (const Name* const known = find_in(before, text, &Name::text)) {
+      names_.push_back(*known);
+    } else {
+      names_.push_back({text, {Row{.lost_ms = now_ms}}});
+    }
   }
   await_first_reports(now_ms);
 }
