@@ -33,17 +33,17 @@ std::optional<std::string> instances_in(const std::string& response) {
     return (static_cast<uint8_t>(response.at(at)) << 8) | static_cast<uint8_t>(response.at(at + 1));
   };
   if (static_cast<dns::Rcode>(number_at(2) & 15) == dns::Rcode::kServFail) return std::nullopt;
-  std::set<std::string> instances;
+  std::set<std::pair<std::string, int>> instances;  // in the order of their keys
   size_t at = srv_query().size();
   for (int answers = number_at(6); answers > 0; --answers) {
     CHECK(dns::Name::read(response, at).has_value());
     at += 16;  // type, class, TTL, length, priority, weight and port
     const int port = number_at(at - 2);
     const dns::Name target = dns::Name::read(response, at).value_or(dns::Name());
-    instances.insert(std::string(target.labels().at(0)) + ':' + std::to_string(port) + ' ');
+    instances.emplace(target.labels().at(0), port);
   }
   std::string text;
-  for (const std::string& each : instances) text += each;
+  for (const auto& [name, port] : instances) text += name + ':' + std::to_string(port) + ' ';
   return text;
 }
 
