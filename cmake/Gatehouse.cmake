@@ -124,10 +124,10 @@ function(gatehouse_program name)
 endfunction()
 
 # gatehouse_test(name SOURCES ... DEPS ... LABELS ...): a GoogleTest binary, each case a CTest test.
-# FILTER, as for --gtest_filter, selects the cases that apply to this binary.
+# FILTER, as for --gtest_filter, selects the cases that apply to this binary. PROPERTIES are set on each CTest test.
 # The target unit-tests builds all these binaries, and `ctest -L ^unit` runs them.
 function(gatehouse_test name)
-  cmake_parse_arguments(arg "" "TIMEOUT;FILTER" "SOURCES;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(arg "" "TIMEOUT;FILTER" "SOURCES;DEPS;LABELS;PROPERTIES" ${ARGN})
   if(GATEHOUSE_FUZZ)
     return()
   endif()
@@ -148,7 +148,7 @@ function(gatehouse_test name)
   gatehouse_precompile(${name} gtest ${arg_DEPS})
   string(JOIN - label unit ${arg_LABELS})  # gtest_discover_tests cannot pass a list
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/" TEST_FILTER "${arg_FILTER}"
-    PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${label}")
+    PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${label}" ${arg_PROPERTIES})
   if(NOT TARGET unit-tests)
     add_custom_target(unit-tests)
   endif()

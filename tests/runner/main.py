@@ -243,8 +243,6 @@ def main() -> int:
     os.chdir(ROOT)
     # Debian keeps tc and other tools that work in a user namespace off an ordinary user's PATH.
     os.environ["PATH"] += ":/usr/sbin:/sbin"
-    # This check more than doubles the time of the unit tests that send megabytes byte by byte. asan/cluster turns it on.
-    os.environ.setdefault("ASAN_OPTIONS", "detect_stack_use_after_return=0")
     runner, names, began = Runner(options, ctest_options), chosen_stages(options), time.monotonic()
     report = runner.report
     try:

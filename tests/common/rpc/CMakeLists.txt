@@ -6,7 +6,9 @@ gatehouse_test(rpc_server_test
   DEPS common_rpc common_codec common_env)
 gatehouse_test(rpc_call_test
   SOURCES call_test.cc subchannel_test.cc transfer_test.cc
-  DEPS common_rpc common_httpio common_net common_env)
+  DEPS common_rpc common_httpio common_net common_env
+  # Some cases send megabytes byte by byte, and this check would more than double their time.
+  PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_stack_use_after_return=0)
 gatehouse_test(rpc_local_test
   SOURCES local_target_test.cc
   DEPS common_rpc common_httpio common_net common_env)
