@@ -9,6 +9,10 @@ if(CCACHE_PROGRAM)
     # ccache needs the first two for precompiled headers, and the others to accept one that was written a moment ago.
     list(PREPEND launcher env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
                              CCACHE_INODECACHE=1)  # or each compilation would hash over 100 MB again
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+      # ccache does not recognize GCC behind a wrapper script, and would then reuse no precompiled header in another clone.
+      list(INSERT launcher 1 CCACHE_COMPILERTYPE=gcc)
+    endif()
   endif()
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
