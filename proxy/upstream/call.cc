@@ -109,7 +109,7 @@ bool Call::hold() {
   if (held_) held_->memory.reset();
   client_memory::OptionalHold memory = client_memory::try_hold(held_bytes());
   const bool full = memory == nullptr;
-  if (full && upstream_.awaits_first_choice()) return false;  // a member may be about to answer
+  if (full && upstream_.is_connecting()) return false;
   if (!held_) held_ = std::make_unique<Held>(*this);
   held_->memory = std::move(memory);
   if (full) {

@@ -88,6 +88,12 @@ void Upstream::update_outage() {
   outage_.set_reachable(!awaited, executor_.now_ms());
 }
 
+bool Upstream::is_connecting() const {
+  return awaits_first_choice() || std::ranges::any_of(endpoints_, [](const auto& endpoint) {
+           return endpoint->rank() == Rank::kConnecting;
+         });
+}
+
 void Upstream::end_outage_wait() {
   outage_.end_wait();
   for (Call* call : held_) call->wake();

@@ -212,6 +212,8 @@ class Upstream final : private env::TurnEndHook {
   bool needs_spares(const EndpointList::Name& name) const;
   Endpoint* find_endpoint(const EndpointId& id) const;
   bool awaits_first_choice() const { return list_.first_choice_ms() != 0; }
+  // A member may be about to answer: it is being connected to, and that has not failed.
+  bool is_connecting() const;
   // Another history has been chosen, and follow_list() has yet to move the streams.
   bool is_changing_history() {
     refresh_list();

@@ -287,5 +287,16 @@ TEST_F(DuringAnOutage, WaitingCallsAreBounded) {
   client_memory::configure({});
 }
 
+TEST_F(DuringAnOutage, AFullBudgetRefusesNoCallWhileAConnectionIsBeingMade) {
+  client_memory::configure({.budget_bytes = 1});
+  rig.network.reset_all(testing::kMember);
+  rig.sim.advance(kRoundTripMs);
+  ASSERT_FALSE(proxy->upstream.usable());
+  const Recorder& write = put(*proxied);
+  rig.sim.advance(1000);
+  EXPECT_EQ(write.code(), StatusCode::kOk) << write.status();
+  client_memory::configure({});
+}
+
 }  // namespace
 }  // namespace gatehouse::services
