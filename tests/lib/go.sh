@@ -13,7 +13,7 @@ build_go_programs() {
   mkdir -p "$output"
   exec 9>"$output/.lock"
   flock 9
-  stamp=$(find "$module" -maxdepth 1 -type f | sort | xargs cat | sha256sum)
+  stamp=$(find "$module" -maxdepth 1 -type f | sort | xargs cat | sha256sum)${GOEXPERIMENT:-}
   state=$output/.built-from
   if [[ ! -f $state || $(<"$state") != "$stamp" ]]; then
     # What is built is pinned by go.sum; a newer toolchain is never fetched for it.
