@@ -136,17 +136,18 @@ def main():
                       file=sys.stderr)
         allowed = roads.allowed(session)
         found = compare(roads.left.transcript, roads.right.transcript, allowed)
-        for difference in found:
-            print(difference.text(*roads.names))
         for entry in allowed:
             if entry.uses:
                 print(f"allowed {entry.uses} x: {entry.reason}")
+        if found:
+            print(f"==== the log of {roads.names[1]} ends with\n{cluster.tail(roads.daemons[0].log())}")
+        # These come last, because the summary of a failed run shows only the end of the output.
+        for difference in found:
+            print(difference.text(*roads.names), flush=True)
         for run in runs:
             run.result()
         for daemon in roads.daemons:
             daemon.check_alive()
-        if found:
-            print(f"==== the log of {roads.names[1]} ends with\n{cluster.tail(roads.daemons[0].log())}", file=sys.stderr)
     print(f"{len(both[0].transcript.steps)} steps, {len(found)} differences, {time.monotonic() - began:.1f} s")
     return 1 if found else 0
 
