@@ -23,7 +23,7 @@ endif()
 
 set(static_programs GATEHOUSE_MEMBER=$<TARGET_FILE:gatehouse-member-static> GATEHOUSE_PROXY=$<TARGET_FILE:gatehouse-proxy-static>
                     GATEHOUSECTL=$<TARGET_FILE:gatehousectl-static>)
-foreach(name archive release kubeadm kubernetes chart chart_procedures compose arm64 source_install)
+foreach(name archive release kubeadm kubernetes chart chart_procedures compose arm64 source_install toolchain)
   add_test(NAME packages/${name} COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(packages/${name} PROPERTIES TIMEOUT 900 LABELS packages SKIP_RETURN_CODE 77)
 endforeach()
