@@ -48,7 +48,7 @@ if(NOT GATEHOUSE_SANITIZE AND NOT GATEHOUSE_FUZZ)
   if(PROTOBUF_ARCHIVE AND Protobuf_VERSION VERSION_LESS 4)
     set_target_properties(gatehousectl PROPERTIES GATEHOUSE_PROTOBUF ${PROTOBUF_ARCHIVE})
   endif()
-  target_link_options(gatehousectl PRIVATE "LINKER:--gc-sections,--no-as-needed,-lcrypto,-lstdc++,-lc,-lssl,--as-needed")
+  target_link_options(gatehousectl PRIVATE "LINKER:--gc-sections,--no-as-needed,-lcrypto,-lc,-lssl,--as-needed")
 endif()
 
 # The completion scripts and manual pages come out of the program itself.
