@@ -205,7 +205,9 @@ systemctl reload nginx""")
         assert host.address in self.resolved()
         with host.hanging():
             wait_for(lambda: host.address not in self.resolved(), "the hung host to leave DNS", HUNG_HOST_S)
+        # nginx gets the host back later than DNS does. Until then, the next step would cut the power of its only server.
         wait_for(lambda: host.address in self.resolved(), "the host to return")
+        self.settle(self.clones, 2)
 
     def power_cut(self) -> None:
         """Cut the power of a host"""
