@@ -306,7 +306,7 @@ OptionList members() {
       {.name = "password",
        .type = Type::kString,
        .group = group,
-       .help = "password for --user, which is then taken as a name only",
+       .help = "password for --user, which must then be a name without a colon",
        .secret = true},
   };
 }

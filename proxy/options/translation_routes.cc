@@ -200,8 +200,13 @@ void Translator::account() {
   options_.user = settings_.string("user");
   options_.password = settings_.string("password");
   if (options_.user.empty() && options_.password.empty()) return;
-  const size_t colon = options_.user.find(':');
-  if (options_.password.empty() && colon != std::string::npos) {
+  if (const size_t colon = options_.user.find(':'); colon != std::string::npos) {
+    // Taken as a name, the text after the colon would appear in the proxy's and the members' logs.
+    if (!options_.password.empty()) {
+      wrong("user", called("user") + " has the form name:password, and " + called("password") +
+                        " is set too; remove one of the passwords");
+      return;
+    }
     options_.password = options_.user.substr(colon + 1);
     options_.user.resize(colon);
   }

@@ -292,6 +292,16 @@ TEST(Options, AUserHasAPasswordThatIsNotShown) {
   EXPECT_EQ(failure({"--password=secret"}), "--user needs a user name");
 }
 
+TEST(Options, APasswordIsNeverTakenAsPartOfTheName) {
+  const ConfigFile account("user: new\npassword: other\n");
+  const ConfigFile both("user: old:secret\npassword: other\n");
+  for (const std::string& error :
+       {failure({"--user=old:secret", "--password=other"}), failure({both.flag()}),
+        failure({account.flag()}, {"GATEHOUSE_PROXY_USER=old:secret"})}) {
+    EXPECT_THAT(error, AllOf(HasSubstr("has the form name:password"), Not(HasSubstr("secret"))));
+  }
+}
+
 TEST(Options, FlagBeatsEnvironmentBeatsFile) {
   const ConfigFile file("threads: 1\nbalancer: round_robin\nendpoints: [f:1]\n");
   const Words variables = {"GATEHOUSE_PROXY_THREADS=2", "GATEHOUSE_PROXY_ENDPOINTS=e:1",
