@@ -8,6 +8,7 @@
 #include "common/rpc/typed.h"
 #include "etcd/access/credentials.h"
 #include "etcd/access/password_attempt.h"
+#include "etcd/access/source_headers.h"
 #include "etcd/client/methods.h"
 #include "etcd/rpcs.h"
 #include "etcd/watch_messages.h"
@@ -170,8 +171,8 @@ class PasswordTarget::Call final : public rpc::ClientCall, private rpc::ClientHa
   void fail(const Status& status) { handler_.on_finish({status, {}, rpc::Executed::kNo}); }
 
   void on_initial_metadata(const rpc::Metadata& metadata) override {
-    // That of a read says who has answered it, which a refused attempt cannot.
-    if (path_ == client::kRange.path && metadata.empty()) return;
+    // That of a read says who has answered it. A refused attempt must not take its place.
+    if (path_ == client::kRange.path && !SourceHeaders::has_source(metadata)) return;
     if (!std::exchange(metadata_delivered_, true)) handler_.on_initial_metadata(metadata);
   }
   void on_message(std::string_view message) override {

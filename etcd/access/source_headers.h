@@ -16,6 +16,11 @@ inline constexpr std::string_view kCacheHeader = "x-gatehouse-cache";
 
 class SourceHeaders {
  public:
+  // Whether a call's initial metadata says who has answered it.
+  static bool has_source(const rpc::Metadata& initial) {
+    return rpc::find(initial, kCacheHeader) || rpc::find(initial, "x-gatehouse-source");
+  }
+
   // Takes a call's initial metadata. Of several calls, the last marked one counts.
   void note(const rpc::Metadata& initial) {
     rpc::Metadata marks;

@@ -72,12 +72,20 @@ class CachedRead(Case):
         self.assertEqual(source("POST", "/v3/kv/range?key=/other&encoding=text"), "miss")
         self.assertIsNone(source("GET", "/v3/key?key=/motd", int(self.members.endpoint.rpartition(":")[2])))
 
-    def test_the_read_that_logs_in_has_the_header_too(self):
+    def assert_first_read_has_the_header(self, endpoint, *tls_flags):
         for words in (["user", "add", "root:pw"], ["user", "grant-role", "root", "root"], ["put", "/motd", "hello"], ["auth", "enable"]):
-            self.assertEqual(command(os.environ["GATEHOUSECTL"], f"--endpoints={self.members.endpoint}", *words).returncode, 0)
-        proxy = self.proxy(self.members.endpoints, "--user=root:pw")
+            self.assertEqual(command(os.environ["GATEHOUSECTL"], f"--endpoints={endpoint}", *tls_flags, *words).returncode, 0)
+        proxy = self.proxy([endpoint], "--user=root:pw", *tls_flags)
         done = command("curl", "-si", "-u", "root:pw", f"{proxy.endpoint}/v3/key?key=/motd")
         self.assertRegex(done.stdout, r"(?s)^HTTP/1.1 200.*X-Gatehouse-Cache: miss.*hello")
+
+    def test_the_read_that_logs_in_has_the_header_too(self):
+        self.assert_first_read_has_the_header(self.members.endpoint)
+
+    def test_even_if_etcd_sends_headers_with_its_refusal(self):
+        tls = certificates.make(self.scratch())
+        etcd = self.enterContext(EtcdCluster(1, self.scratch(), tls=tls))
+        self.assert_first_read_has_the_header(f"https://{etcd.endpoint}", f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")
 
 
 class Mistakes(support.Case):
