@@ -79,4 +79,6 @@ def check(debian, services, etcd, packages):
         assert metric("cache_serving") == 1
         services.stop()
     shutil.rmtree(work)
-    shutil.rmtree(debian.root / "etc/gatehouse/tls")  # the user's own files, which a purge leaves
+    # These are the user's own files, which a purge leaves.
+    shutil.rmtree(debian.root / "etc/gatehouse/tls")
+    (debian.root / "etc/gatehouse/proxy.yaml").unlink()

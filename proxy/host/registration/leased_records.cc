@@ -482,7 +482,9 @@ bool LeasedRecords::read_back() {
           }
           LOG_WARN(logger_, "somebody has deleted the record of a service of this host",
                    {"key", keys[i]},
-                   {"advice", "to deregister it, run gatehousectl service drain"});
+                   {"advice",
+                    "this is expected after service drain --remote; any other deletion is undone, "
+                    "so use gatehousectl service drain to deregister a service"});
           records_.known.erase(keys[i]);
         }
         count();
