@@ -56,7 +56,11 @@ Status LogShipper::flush() {
   while (!state_.generation.empty() && oldest_pending_ms()) {
     GATEHOUSE_RETURN_IF_ERROR(synchronize(/*flushing=*/true));
   }
-  return {};
+  // The head lags if none could be rewritten yet. After its restart, this member would lack the
+  // head's entry, and have to start a new generation.
+  if (!state_.writer || head_.last.index >= state_.shipped.index) return {};
+  GATEHOUSE_RETURN_IF_ERROR(read_head());
+  return state_.writer ? write_head(head_path(state_.generation)) : Status();
 }
 
 Status LogShipper::join_or_start() {

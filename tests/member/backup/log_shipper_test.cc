@@ -88,6 +88,17 @@ TEST_P(LogShipperTest, LimitsRewritesAndNamesEverySegmentInAHead) {
     EXPECT_LE(count, bucket ? kSeconds / 10 : kSeconds) << path;
 }
 
+// A restarted member has only its last entry, and continues the generation only from there.
+TEST_P(LogShipperTest, AFlushEndsWithAHeadHoweverRecentlyOneWasWritten) {
+  add_members(1);
+  run(3'000);
+  for (int i = 0; i < 5; ++i) {
+    members_[0].apply("put");
+    ASSERT_TRUE(members_[0].shipper.flush().ok());
+    expect_one_complete_log();
+  }
+}
+
 TEST_P(LogShipperTest, CopiesOfOneMemberSeparate) {
   add_members(2);
   members_[1].state.member_id = members_[0].state.member_id;
