@@ -108,7 +108,7 @@ def tls(tool, made, directory, plain, secure):
     for words in (["get", "a"], ["endpoint", "status"], ["member", "list"]):
         tool.expect(f"{plain.endpoint} speaks no TLS", plain.endpoint, ca, *words)
         tool.expect(f"{secure.endpoint} speaks TLS", secure.endpoint, *words)
-        tool.expect("certificate signed by unknown authority (issuer CN=test authority)", f"https://{secure.endpoint}", *own, *words)
+        tool.expect(r"certificate signed by unknown authority \(issuer CN=test authority\)", f"https://{secure.endpoint}", *own, *words)
         tool.expect(r"remote error: tls: .*certificate.* \(no --cert was given\)", secure.endpoint, ca, *words)
     with tls_server(signed(made, directory, "other", "DNS:a.example,IP:10.0.0.1", 2), made.key) as endpoint:
         tool.expect("certificate is valid for a.example, 10.0.0.1, not 127.0.0.1", endpoint, ca, "get", "a")
