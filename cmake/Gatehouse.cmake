@@ -106,6 +106,9 @@ function(gatehouse_library name)
   gatehouse_precompile(${name} ${kind} ${arg_DEPS} ${arg_PRIVATE_DEPS})
 endfunction()
 
+# For every program that is installed: the compiler's runtime is newer than that of the hosts.
+set(GATEHOUSE_OWN_RUNTIME $<$<CONFIG:Release>:-static-libstdc++> $<$<CONFIG:Release>:-static-libgcc>)
+
 # gatehouse_program(name SOURCES ... DEPS ... COMPONENT ...): a binary in build/<preset>/bin, installed by the package of
 # that component.
 function(gatehouse_program name)
@@ -117,8 +120,7 @@ function(gatehouse_program name)
   add_executable(${name} ${units})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${arg_DEPS} gatehouse_warnings)
-  # The compiler's runtime is newer than that of the hosts on which the packages are installed.
-  target_link_options(${name} PRIVATE "$<$<CONFIG:Release>:-static-libstdc++;-static-libgcc>")
+  target_link_options(${name} PRIVATE ${GATEHOUSE_OWN_RUNTIME})
   install(TARGETS ${name} RUNTIME COMPONENT ${arg_COMPONENT})
   set_property(GLOBAL APPEND PROPERTY GATEHOUSE_PROGRAMS ${name})
 endfunction()

@@ -55,6 +55,7 @@ function(gatehouse_server name)
       endif()
       add_executable(${variant} ${units})
       target_link_libraries(${variant} PRIVATE ${arg_DEPS} gatehouse_warnings)
+      target_link_options(${variant} PRIVATE ${GATEHOUSE_OWN_RUNTIME})
       set_target_properties(${variant} PROPERTIES
         GATEHOUSE_TLS ${engine} OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY ${directory})
       set_property(GLOBAL APPEND PROPERTY GATEHOUSE_PROGRAMS ${variant})
