@@ -93,9 +93,10 @@ class Weaknesses(BesideEtcd):
 
     def test_a_read_after_compact_is_still_cached(self):
         def check(proxy, member):
-            revision = proxy.put("k", "v").revision
+            proxy.put("k", "v")
+            revision = proxy.put("other", "v").revision
             # A new mirror's watch may not have caught up yet, and the compaction would cancel it.
-            wait_for(lambda: proxy.value("k", serializable=True) and self.hits() > 0, "a cached read")
+            wait_for(lambda: proxy.value("other", serializable=True) and self.hits() > 0, "a cached read")
             proxy.compact(revision)
             for _ in range(5):
                 proxy.value("k", serializable=True)
