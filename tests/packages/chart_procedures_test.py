@@ -85,7 +85,13 @@ class Procedures(controllers.Case):
         self.unpack_release()
         # With the state "new", the members also read the record of the first start.
         pinned = "image.tag=stable,auth.shellImage=,member.initialClusterState=existing"
-        self.assertEqual(pods("packaging/chart", pinned), pods("old/packaging/chart", pinned))
+        expected = pods("old/packaging/chart", pinned)
+        # The changes that the changelog lists. They use no flag or path that the released image lacks.
+        (proxy,) = expected["DaemonSet"]["spec"]["containers"]
+        next(each for each in proxy["env"] if each["name"] == "GATEHOUSE_PROXY_MIRROR_MAX_BYTES")["value"] = "128MiB"
+        proxy["startupProbe"] = proxy["readinessProbe"] | {"periodSeconds": 2, "failureThreshold": 1800}
+        proxy["readinessProbe"]["httpGet"] = {"path": "/livez", "port": "metrics"}
+        self.assertEqual(pods("packaging/chart", pinned), expected)
 
     def test_members_that_lose_all_volumes_found_no_second_cluster(self) -> None:
         self.assertNotIn("helm.sh/hook", self.shell("helm template gatehouse packaging/chart"))  # they would be applied at once
