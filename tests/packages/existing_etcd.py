@@ -75,7 +75,7 @@ def check(debian, services, etcd, packages):
         assert "permission denied" in shell("! etcdctl get /app/k", **application | {"ETCDCTL_USER": "other:pw"})
         assert "permission denied" in shell("! etcdctl get /app/k", ETCDCTL_ENDPOINTS=application["ETCDCTL_ENDPOINTS"])
         assert not re.search('"level":"(warn|error)"', proxy.log()), proxy.log()
-        shell("unset ETCDCTL_CERT ETCDCTL_KEY; ! etcdctl get /app/k", **application | {"ETCDCTL_DIAL_TIMEOUT": "2s", "ETCDCTL_COMMAND_TIMEOUT": "2s"})
+        assert shell("unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY; etcdctl get /app/k", **application) == "/app/k\ntwo\n"
         assert metric("cache_serving") == 1
         services.stop()
     shutil.rmtree(work)
