@@ -62,6 +62,13 @@ std::string paste_hint(const std::string& text) {
 
 std::string last_part(const std::string& key) { return key.substr(key.rfind('.') + 1); }
 
+// YAML takes a line such as "password:secret" for a key.
+std::string without_value(const std::string& key) {
+  const size_t separator = key.find_first_of(":= ");
+  const bool has_more = separator != std::string::npos && separator + 1 < key.size();
+  return has_more ? key.substr(0, separator + 1) + "..." : key;
+}
+
 bool has_value(const YAML::Node& node) {
   if (node.IsScalar()) return !node.Scalar().empty() && node.Scalar() != "false";
   return node.size() > 0;
@@ -106,6 +113,7 @@ class Reader {
   // Throws YAML::Exception.
   Result<FileContent> read(const std::string& text, Documents documents) {
     text_ = text;
+    if (documents != Documents::kOnlyFirst) check_quotes(text);
     if (documents == Documents::kAll) {
       for (const YAML::Node& root : load_documents(text)) read_document(root);
     } else {
@@ -195,7 +203,7 @@ class Reader {
 
   UnknownKey unknown_key_by_spelling(const YAML::Node& name, const YAML::Node& node,
                                      const std::string& key) {
-    UnknownKey unknown{.place = place(name, key), .has_value = has_value(node)};
+    UnknownKey unknown{.place = place(name, without_value(key)), .has_value = has_value(node)};
     if (name.Scalar().starts_with(kNoBreakSpace)) {
       unknown.place += " (indented with no-break spaces)";
     }

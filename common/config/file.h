@@ -61,7 +61,8 @@ std::string item_prefix(const Schema& schema, size_t item);
 Result<FileContent> read_config_file(const Schema& schema, const std::string& path);
 
 // Options come from the first YAML document only, as in etcd. Lists of items can span documents.
-// kFirst reports what the further documents hold, and kOnlyFirst does not parse them.
+// kFirst reports what the further documents hold, and kOnlyFirst does not parse them. It is for stored
+// texts, and so also accepts a quote that is not closed.
 enum class Documents : uint8_t { kFirst, kOnlyFirst, kAll };
 
 // The same for a text; `name` is what errors call it.

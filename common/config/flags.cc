@@ -126,6 +126,8 @@ class Parser {
   // etcd parses with Go's rules, where the first other word ends the flags, and then refuses it.
   // With pflag's rules other words may stand anywhere; no program of ours takes any.
   void stray_word(std::string_view word) {
+    // It may be a password, or part of one.
+    if (previous_ != nullptr && previous_->secret) word = "***";
     if (go()) {
       flags_.errors.push_back({1, quote(word) + " is not a valid flag", false});
     } else {

@@ -15,7 +15,7 @@ namespace gatehouse::config {
 
 namespace {
 
-// Where a document begins, and where its first value does.
+// Where a document begins, and where its first value and its last scalar do.
 class Outline : public YAML::EventHandler {
  public:
   void OnDocumentStart(const YAML::Mark& mark) override {
@@ -25,6 +25,7 @@ class Outline : public YAML::EventHandler {
   void OnScalar(const YAML::Mark& mark, const std::string& /*tag*/, YAML::anchor_t /*anchor*/,
                 const std::string& /*value*/) override {
     note(mark);
+    last_scalar = mark;
   }
   void OnSequenceStart(const YAML::Mark& mark, const std::string& /*tag*/,
                        YAML::anchor_t /*anchor*/, YAML::EmitterStyle::value /*style*/) override {
@@ -42,12 +43,24 @@ class Outline : public YAML::EventHandler {
 
   YAML::Mark start = YAML::Mark::null_mark();
   std::optional<YAML::Mark> value;
+  YAML::Mark last_scalar = YAML::Mark::null_mark();
 
  private:
   void note(const YAML::Mark& mark) {
     if (!value) value = mark;
   }
 };
+
+// Reads all documents. Unlike YAML::LoadAll, it throws for bytes that the parser never gets past.
+void scan(const std::string& text, Outline& outline) {
+  std::istringstream stream(text);
+  YAML::Parser parser(stream);
+  for (int before = -1; parser.HandleNextDocument(outline); before = outline.start.pos) {
+    if (outline.start.pos == before) {
+      throw YAML::ParserException(outline.start, "neither a key nor a value");
+    }
+  }
+}
 
 // Per mapping. Aliases can form cycles, and a few lines of them can expand exponentially.
 constexpr int kMaxMerges = 32;
@@ -128,15 +141,21 @@ YamlEntries merged_entries(const YAML::Node& map) {
 
 std::vector<YAML::Node> load_documents(const std::string& text) {
   const std::string joined = with_joined_surrogates(text);
-  std::istringstream stream(joined);
-  YAML::Parser parser(stream);
   Outline outline;
-  for (int before = -1; parser.HandleNextDocument(outline); before = outline.start.pos) {
-    if (outline.start.pos == before) {
-      throw YAML::ParserException(outline.start, "neither a key nor a value");
-    }
-  }
+  scan(joined, outline);
   return YAML::LoadAll(joined);
+}
+
+void check_quotes(const std::string& text) {
+  const std::string joined = with_joined_surrogates(text);
+  Outline outline;
+  try {
+    scan(joined + "\n#", outline);
+  } catch (const YAML::Exception& exception) {
+    if (exception.msg != YAML::ErrorMsg::EOF_IN_SCALAR) return;
+    scan(joined + '\n', outline);  // the unclosed scalar is the last one
+    throw YAML::ParserException(outline.last_scalar, "a quote is not closed");
+  }
 }
 
 int second_document_line(const std::string& text) {

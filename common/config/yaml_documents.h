@@ -18,6 +18,10 @@ int second_document_line(const std::string& text);
 // YAML::LoadAll that always terminates. Throws YAML::Exception if any document is invalid.
 std::vector<YAML::Node> load_documents(const std::string& text);
 
+// Throws YAML::Exception for a quote that is never closed. If the text ends in a line break, yaml-cpp
+// would take all later lines as part of that value.
+void check_quotes(const std::string& text);
+
 // The keys and values of a mapping, with "<<" replaced by the entries it refers to. Explicit keys
 // override merged ones, and earlier merges override later ones. Throws YAML::Exception for a merge
 // of something other than mappings, and for circular or excessive merges.

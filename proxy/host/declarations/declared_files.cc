@@ -335,8 +335,11 @@ DeclaredFile DeclaredFiles::last_valid(const std::string& path) const {
                               sources_.dry_run, /*saved=*/true);
   };
   Result<DeclaredFile> saved = parse();
-  if (!saved.ok()) {
-    copy->bytes = migrate_saved_declarations(copy->bytes);
+  const std::string migrated = saved.ok() ? "" : migrate_saved_declarations(copy->bytes);
+  // Up to 0.6.0, the end of the file also closed a quote.
+  for (const char* closing : {"", "'", "\""}) {
+    if (saved.ok()) break;
+    copy->bytes = migrated + closing;
     saved = parse();
   }
   return saved.ok() ? *std::move(saved) : DeclaredFile();

@@ -41,6 +41,28 @@ class File : public ::testing::Test {
   const Schema schema_ = schema_for_test();
 };
 
+TEST_F(File, AnUnclosedQuoteDoesNotSwallowLaterSettings) {
+  for (const char* rest :
+       {"'a\nbool: true\n", "\"a\nbool: true\n\n  ", "'a\n", "'a", "'a''\n# comment\n"}) {
+    EXPECT_EQ(first_mistake(std::string("int: 1\nname: ") + rest),
+              "f.yaml:2: a quote is not closed")
+        << rest;
+  }
+  EXPECT_EQ(value("name: 'two\n  lines'\n", "name"), "two lines");
+  EXPECT_EQ(value("name: it's # isn't\n", "name"), "it's");
+  EXPECT_EQ(value("name: |\n  'a\n", "name"), "'a\n");
+}
+
+TEST_F(File, AnUnknownKeyIsShownWithoutAValueThatRunsIntoIt) {
+  for (const char* separator : {":", "=", " "}) {
+    const Result<FileContent> content =
+        parse(std::string("int: 1\nsecret") + separator + "hunter2\n");
+    ASSERT_TRUE(content.ok()) << content.status().message();
+    ASSERT_EQ(content->unknown.size(), 1U);
+    EXPECT_EQ(content->unknown[0].place, std::string("f.yaml:2: secret") + separator + "...");
+  }
+}
+
 TEST_F(File, ReadsEachType) {
   const std::string text =
       "# a comment\n"

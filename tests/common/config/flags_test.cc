@@ -52,6 +52,7 @@ TEST(GoFlags, ABooleanDoesNotTakeTheNextWord) {
 }
 
 TEST(GoFlags, StopAtTheFirstOtherWord) {
+  EXPECT_EQ(first_line(go({"-secret", "name", "hunter2"})), "\"***\" is not a valid flag");
   EXPECT_EQ(first_line(go({"word", "-unknown"})), "\"word\" is not a valid flag");
   EXPECT_EQ(first_line(go({"--", "-name"})), "\"-name\" is not a valid flag");
   EXPECT_EQ(first_line(go({"-"})), "\"-\" is not a valid flag");

@@ -176,6 +176,17 @@ TEST_F(DeclaredFilesTest, StayIfTheirSavedCopyIsIndentedWithTabs) {
   EXPECT_EQ(log_.count("line 2 is indented with tabs"), 1U);
 }
 
+TEST_F(DeclaredFilesTest, StayIfTheirSavedCopyHasAnUnclosedQuote) {
+  const std::string text = "services:\n- name: a\n  port: 1\n  text: \"b\n";
+  write("services.d/a.yaml", text);
+  ASSERT_TRUE(LastValid((directory_ / "copies").string())
+                  .save((directory_ / "services.d/a.yaml").string(), {text, false})
+                  .ok());
+  start();
+  EXPECT_THAT(names_, ElementsAre("a"));
+  EXPECT_EQ(log_.count("a.yaml:4: a quote is not closed"), 1U);
+}
+
 TEST_F(DeclaredFilesTest, StayIfTheirSavedCopyIsInLatin1) {
   const std::string text = "services: [{name: a, port: 1, tags: [Z\xfcrich]}]\n";
   write("services.d/a.yaml", text);
