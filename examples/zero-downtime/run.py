@@ -205,8 +205,8 @@ systemctl reload nginx""")
         assert host.address in self.resolved()
         with host.hanging():
             wait_for(lambda: host.address not in self.resolved(), "the hung host to leave DNS", HUNG_HOST_S)
-        # nginx gets the host back later than DNS does. Until then, the next step would cut the power of its only server.
         wait_for(lambda: host.address in self.resolved(), "the host to return")
+        # nginx gets the host back later than DNS does. Until then, the next step would cut the power of its only server.
         self.settle(self.clones, 2)
 
     def power_cut(self) -> None:
