@@ -1,5 +1,7 @@
 #include "common/codec/json_value.h"
 
+#include <charconv>
+
 #include "common/base/ascii.h"
 #include "common/base/trim.h"
 #include "common/codec/json_cursor.h"
@@ -75,5 +77,13 @@ std::string JsonValue::text() const {
 }
 
 int64_t JsonValue::integer() const { return ascii::parse_integer<int64_t>(text()).value_or(0); }
+
+std::optional<double> JsonValue::number() const {
+  double value = 0;
+  if (std::from_chars(raw_.data(), raw_.data() + raw_.size(), value).ec != std::errc()) {
+    return std::nullopt;
+  }
+  return value;
+}
 
 }  // namespace gatehouse::codec

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -41,6 +42,8 @@ class JsonValue {
   std::string text() const;
   // An integer, which may be quoted; 0 for anything else.
   int64_t integer() const;
+  // Nothing if this is not a number, or is beyond the range of a double.
+  std::optional<double> number() const;
   // The last member of that name.
   JsonValue operator[](std::string_view name) const;
   void visit_members(const Visit& visit) const;

@@ -1,20 +1,16 @@
 #include "member/auth/web_tokens.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <cmath>
 #include <limits>
 #include <utility>
 
 #include "common/codec/base64.h"
-#include "common/codec/proto_struct.h"
+#include "common/codec/json_value.h"
 #include "etcd/web_token.h"
 
 namespace gatehouse::auth {
 
 namespace {
-
-using Object = google::protobuf::Struct;
 
 std::optional<std::string> decode(std::string_view text) {
   if (text.find('=') != std::string_view::npos) return std::nullopt;
@@ -23,26 +19,22 @@ std::optional<std::string> decode(std::string_view text) {
   return *std::move(bytes);
 }
 
-std::optional<Object> object_of(std::string_view text) {
-  const std::optional<std::string> json = decode(text);
-  Object object;
-  if (!json || !google::protobuf::util::JsonStringToMessage(*json, &object).ok()) {
-    return std::nullopt;
-  }
-  return object;
+std::optional<codec::JsonValue> object_of(std::string_view text) {
+  std::optional<std::string> json = decode(text);
+  if (!json) return std::nullopt;
+  Result<codec::JsonValue> object = codec::JsonValue::parse_object(*std::move(json));
+  if (!object.ok()) return std::nullopt;
+  return *std::move(object);
 }
 
-const google::protobuf::Value* find_field(const Object& object, const char* name) {
-  const auto found = object.fields().find(name);
-  return found == object.fields().end() ? nullptr : &found->second;
-}
-
-// `otherwise` where there is none, or 0; nothing where it is no number.
-std::optional<double> time_of(const Object& claims, const char* name, double otherwise) {
-  const google::protobuf::Value* value = find_field(claims, name);
-  if (value == nullptr) return otherwise;
-  if (!value->has_number_value()) return std::nullopt;
-  return value->number_value() == 0 ? otherwise : value->number_value();
+// Returns `otherwise` if the claim is absent or 0, and nothing if it is not a number.
+std::optional<double> time_of(const codec::JsonValue& claims, std::string_view claim,
+                              double otherwise) {
+  std::optional<double> time = 0;
+  claims.visit_members([&](std::string_view name, const codec::JsonValue& value) {
+    if (name == claim) time = value.number();
+  });
+  return time == 0 ? otherwise : time;
 }
 
 uint64_t whole(double number) {
@@ -99,25 +91,23 @@ std::optional<WebTokens::Claims> WebTokens::verify(std::string_view token) const
   const size_t second = first == std::string_view::npos ? first : token.find('.', first + 1);
   if (second == std::string_view::npos) return std::nullopt;
   const std::optional<std::string> signature = decode(token.substr(second + 1));
-  const std::optional<Object> head = object_of(token.substr(0, first));
-  const google::protobuf::Value* algorithm = head ? find_field(*head, "alg") : nullptr;
-  // Ours alone: a public key must never be taken for a secret, nor "none" for a signature.
-  if (!signature || algorithm == nullptr || algorithm->string_value() != options_.algorithm ||
+  const std::optional<codec::JsonValue> head = object_of(token.substr(0, first));
+  // Only the configured algorithm is accepted. Otherwise a public key could be used as a secret, or
+  // "none" as a signature.
+  if (!signature || !head || (*head)["alg"].text() != options_.algorithm ||
       !signature_->verify(token.substr(0, second), *signature)) {
     return std::nullopt;
   }
-  const std::optional<Object> object = object_of(token.substr(first + 1, second - first - 1));
+  const std::optional<codec::JsonValue> object =
+      object_of(token.substr(first + 1, second - first - 1));
   if (!object) return std::nullopt;
-  const google::protobuf::Value* user = find_field(*object, "username");
-  const google::protobuf::Value* revision = find_field(*object, "revision");
+  const codec::JsonValue user = (*object)["username"];
+  const std::optional<double> revision = (*object)["revision"].number();
   const std::optional<double> begins = time_of(*object, "nbf", 0);
   const std::optional<double> ends =
       time_of(*object, "exp", std::numeric_limits<double>::infinity());
-  if (user == nullptr || !user->has_string_value() || revision == nullptr ||
-      !revision->has_number_value() || !begins || !ends) {
-    return std::nullopt;
-  }
-  return Claims{{user->string_value(), whole(revision->number_value())}, *begins, *ends};
+  if (!user.is_string() || !revision || !begins || !ends) return std::nullopt;
+  return Claims{{user.text(), whole(*revision)}, *begins, *ends};
 }
 
 }  // namespace gatehouse::auth

@@ -1,14 +1,12 @@
 #include "member/backup/s3/profile.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <sstream>
 
 #include "common/base/ascii.h"
 #include "common/base/saved_text.h"
 #include "common/base/trim.h"
-#include "common/codec/proto_struct.h"
+#include "common/codec/json_value.h"
 #include "common/env/whole_file.h"
 #include "member/backup/clock.h"
 
@@ -116,19 +114,15 @@ Result<std::vector<std::string>> split_credential_process(std::string_view line)
 }
 
 Result<S3Credentials> parse_process_output(std::string_view json) {
-  google::protobuf::Struct object;
-  if (!google::protobuf::util::JsonStringToMessage(std::string(json), &object).ok()) {
-    return invalid_argument("the output is not a JSON object");
-  }
-  auto& fields = *object.mutable_fields();
-  if (fields["Version"].number_value() != 1)
+  const Result<codec::JsonValue> object = codec::JsonValue::parse_object(std::string(json));
+  if (!object.ok()) return invalid_argument("the output is not a JSON object");
+  const codec::JsonValue& fields = *object;
+  if (fields["Version"].number() != 1)
     return invalid_argument("the output must contain \"Version\": 1");
-  S3Credentials credentials{fields["AccessKeyId"].string_value(),
-                            fields["SecretAccessKey"].string_value(),
-                            fields["SessionToken"].string_value()};
-  const google::protobuf::Value& expiration = fields["Expiration"];
-  if (!expiration.string_value().empty() || expiration.has_number_value()) {
-    const std::optional<uint64_t> expires_ms = parse_time(expiration.string_value());
+  S3Credentials credentials{fields["AccessKeyId"].text(), fields["SecretAccessKey"].text(),
+                            fields["SessionToken"].text()};
+  if (const std::string expiration = fields["Expiration"].text(); !expiration.empty()) {
+    const std::optional<uint64_t> expires_ms = parse_time(expiration);
     if (!expires_ms)
       return invalid_argument("\"Expiration\" must be an RFC 3339 time with a time zone");
     credentials.expires_ms = *expires_ms;

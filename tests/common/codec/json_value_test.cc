@@ -17,6 +17,17 @@ TEST(JsonValue, KeepsItsDocumentAliveAndItsIntegersExact) {
   EXPECT_EQ(inner.text(), "");
 }
 
+TEST(JsonValue, ReadsOnlyUnquotedNumbersInRangeAsNumbers) {
+  const auto number = [](const std::string& json) {
+    return (*JsonValue::parse_object(R"({"n": )" + json + "}"))["n"].number();
+  };
+  EXPECT_EQ(number("7"), 7);
+  EXPECT_EQ(number("-1.5e3"), -1500);
+  for (const char* json : {R"("7")", "null", "true", "false", "[7]", "1e999"}) {
+    EXPECT_FALSE(number(json)) << json;
+  }
+}
+
 TEST(JsonValue, RefusesAnythingButOneObject) {
   for (const char* text : {"", "[]", "{}{}", R"({"a":})", R"({"a":[1,]})", R"({"a":"\u12"})"}) {
     EXPECT_FALSE(JsonValue::parse_object(text).ok()) << text;

@@ -1,5 +1,6 @@
 #include "tests/conformance/grpc_client/session.h"
 
+#include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -8,8 +9,6 @@
 #include <iterator>
 #include <map>
 #include <thread>
-
-#include "common/codec/proto_struct.h"
 
 namespace gatehouse::conformance {
 
