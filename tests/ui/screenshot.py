@@ -1,7 +1,11 @@
 #!/usr/bin/env tests/python
-"""Retakes docs/images/ui*.png from a proxy in front of three members under light load. The arguments are those of ui_case.py."""
+"""Retakes docs/images/ui*.png from a proxy in front of three members under light load.
+
+Needs pngquant. The arguments are those of ui_case.py.
+"""
 
 import json
+import subprocess
 
 from tests.e2e.support import RestWatch
 from tests.lib import cluster
@@ -15,8 +19,10 @@ SERVICES = {"api": "hhhhhhff", "cache": "hhh", "db": "hhh", "mail": "ff", "searc
 def save(page: browser.Page, name: str, last: str) -> None:
     """Saves the page down to the section that contains `last`."""
     box = page.page.locator(f"section:has({last})").bounding_box()
-    page.page.screenshot(path=cluster.ROOT / f"docs/images/{name}.png", full_page=True,
+    path = cluster.ROOT / f"docs/images/{name}.png"
+    page.page.screenshot(path=path, full_page=True,
                          clip={"x": 0, "y": 0, "width": page.page.viewport_size["width"], "height": box["y"] + box["height"] + 15})
+    subprocess.run(["pngquant", "--nofs", "--force", "--output", path, path], check=True)  # the archive includes the manual
 
 
 class Screenshots(UiCase):
