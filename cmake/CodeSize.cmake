@@ -8,3 +8,9 @@ set(GATEHOUSE_COMPACT)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
   set(GATEHOUSE_COMPACT -fno-exceptions -ffunction-sections -fdata-sections)
 endif()
+
+# With -Os, GCC copies memory with `rep movsb`, which is slow for short strings. The linker may take a COLD library's copy of
+# std::string's functions for the whole program, which would add 5 to 10% to the CPU time of a request.
+if(GATEHOUSE_COLD_FLAGS STREQUAL "-Os" AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_SYSTEM_PROCESSOR}" STREQUAL "GNU x86_64")
+  list(APPEND GATEHOUSE_COLD_FLAGS -mstringop-strategy=libcall)
+endif()

@@ -41,7 +41,8 @@ function(gatehouse_uses_protobuf variable)
 endfunction()
 
 # gatehouse_precompile(target kind LIBRARY...): uses the precompiled header that suits a target with these dependencies.
-# `kind` is "library" (optimized), "compact" (the same with GATEHOUSE_COMPACT), "gtest" or "grpc" (both -O0).
+# `kind` is "library" (optimized), "compact" (the same with GATEHOUSE_COMPACT), "gtest" or "grpc" (both -O0). The first two may
+# end in "_cold", for GATEHOUSE_COLD_FLAGS: GCC rejects a header that was precompiled for another kind of optimization.
 #
 # The headers are named in angle brackets, because CMake would otherwise write absolute paths, and ccache could not serve
 # another clone. Of our own headers, only those belong here whose change would rebuild nearly everything anyway.
@@ -74,10 +75,13 @@ function(gatehouse_precompile target kind)
     target_precompile_headers(${shared} PRIVATE ${headers})
     target_include_directories(${shared} PRIVATE ${CMAKE_SOURCE_DIR})
     target_link_libraries(${shared} PRIVATE ${generated})
-    if(kind STREQUAL "compact")
+    if(kind MATCHES "^compact")
       target_compile_options(${shared} PRIVATE ${GATEHOUSE_COMPACT})
-    elseif(NOT kind STREQUAL "library")
+    elseif(NOT kind MATCHES "^library")
       target_compile_options(${shared} PRIVATE -O0)
+    endif()
+    if(kind MATCHES "_cold$")
+      target_compile_options(${shared} PRIVATE ${GATEHOUSE_COLD_FLAGS})
     endif()
     if(kind STREQUAL "gtest")
       target_link_libraries(${shared} PRIVATE GTest::gmock)

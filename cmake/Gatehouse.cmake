@@ -75,21 +75,13 @@ endfunction()
 
 # gatehouse_library(name [COLD] [EXCEPTIONS] SOURCES ... CATCHING_SOURCES ... DEPS ... PRIVATE_DEPS ...)
 # One static library for one directory. DEPS are visible in its headers, PRIVATE_DEPS only in its sources.
-# COLD: reads, writes and watches spend next to no time in its code, so it is optimized less, which saves a quarter of the
-# compiler's time. (Not less than -O1: the linker may take this library's copy of an inline function for all.)
+# COLD: reads, writes and watches spend next to no time in its code, so it is optimized for size. It must still be optimized,
+# because the linker may take this library's copy of an inline function for the whole program.
 # EXCEPTIONS, CATCHING_SOURCES: all sources, or these, handle another library's exceptions. See CodeSize.cmake.
 function(gatehouse_library name)
   cmake_parse_arguments(arg "COLD;EXCEPTIONS" "" "SOURCES;CATCHING_SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
   gatehouse_units(units ${name} ${arg_SOURCES})
   add_library(${name} STATIC ${units} ${arg_CATCHING_SOURCES})
-  if(arg_COLD)
-    target_compile_options(${name} PRIVATE ${GATEHOUSE_COLD_FLAGS})
-    if(GATEHOUSE_COLD_FLAGS AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-      # -O2 implies these options, and GCC rejects a precompiled header that differs in them.
-      target_compile_options(${name} PRIVATE
-        "$<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:-munroll-only-small-loops;-mvzeroupper>")
-    endif()
-  endif()
   set_target_properties(${name} PROPERTIES GATEHOUSE_SOURCES "${arg_SOURCES}")
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PUBLIC ${arg_DEPS}
@@ -102,6 +94,10 @@ function(gatehouse_library name)
     set(kind compact)
     target_compile_options(${name} PRIVATE ${GATEHOUSE_COMPACT})
     set_source_files_properties(${arg_CATCHING_SOURCES} PROPERTIES COMPILE_OPTIONS -fexceptions SKIP_PRECOMPILE_HEADERS ON)
+  endif()
+  if(arg_COLD AND GATEHOUSE_COLD_FLAGS)
+    string(APPEND kind _cold)
+    target_compile_options(${name} PRIVATE ${GATEHOUSE_COLD_FLAGS})
   endif()
   gatehouse_precompile(${name} ${kind} ${arg_DEPS} ${arg_PRIVATE_DEPS})
 endfunction()

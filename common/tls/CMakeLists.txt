@@ -9,7 +9,7 @@ gatehouse_library(common_tls_shared COLD
 # An engine and the shared code call each other, so each engine's archive includes the shared objects.
 function(gatehouse_tls_engine engine library)
   list(TRANSFORM ARGN PREPEND ${engine}/ OUTPUT_VARIABLE sources)
-  gatehouse_library(common_tls_${engine} SOURCES ${sources}
+  gatehouse_library(common_tls_${engine} COLD SOURCES ${sources}
     DEPS common_base
     PRIVATE_DEPS common_codec common_env mbedtls PkgConfig::hogweed ${library})
   target_sources(common_tls_${engine} PRIVATE $<TARGET_OBJECTS:common_tls_shared>)

@@ -130,7 +130,7 @@ def clang_commands(build: pathlib.Path, flags: str) -> dict[pathlib.Path, list[d
     for entry in json.loads((build / "compile_commands.json").read_text()):
         # Clang cannot read GCC's precompiled headers. Parsing without them also finds the missing includes that they hide.
         entry["command"] = re.sub(r" -include .*?cmake_pch\.hxx\S*| -fpch-preprocess| --record-gcc-switches", "", entry["command"])
-        entry["command"] = entry["command"].replace(" -munroll-only-small-loops", "")
+        entry["command"] = entry["command"].replace(" -mstringop-strategy=libcall", "")
         entry["command"] = re.sub(r" -f(no-exceptions|\w+-sections)", "", entry["command"])  # not every build has these
         entry["command"] += f" --gcc-install-dir={os.path.realpath(gcc)} -Wno-unknown-warning-option -Qunused-arguments {flags}"
         commands.setdefault(pathlib.Path(entry["directory"], entry["file"]), []).append(entry)
