@@ -3,12 +3,11 @@
 inject() runs while the answers are held back, and recover() after they are released.
 """
 
-import contextlib
-import os
 import signal
 import subprocess
 import time
 
+from tests.clients import support
 from tests.clients.deployment import PATHS, PROXY_FLAGS
 
 PAUSE_S = 3
@@ -135,17 +134,11 @@ class ProxyUpgraded(Fault):
     def inject(self):
         for proxy in self.proxies:
             output = subprocess.check_output([*proxy.command, "upgrade", str(proxy.process.pid)], text=True)
-            self.deployment.stack.callback(self._kill, os.pidfd_open(int(output.split()[1])))
+            self.deployment.stack.enter_context(support.killing(int(output.split()[1])))
 
     def recover(self):
         while self.proxies:
             check_clean_exit(self.proxies.pop())
-
-    @staticmethod
-    def _kill(successor):
-        with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(successor, signal.SIGKILL)
-        os.close(successor)
 
 
 class ProxyPaused(Fault):

@@ -6,9 +6,7 @@ Each logs in again for its watch and for its renewals, which would take etcd lon
 
 import argparse
 import contextlib
-import os
 import pathlib
-import signal
 import time
 
 from tests.clients import support
@@ -25,9 +23,7 @@ def upgrade(proxy: cluster.Proxy, stack: contextlib.ExitStack) -> None:
     """Returns when the old process has exited."""
     code, out, err = cluster.command(*proxy.command, "upgrade", proxy.process.pid)
     assert code == 0, err
-    successor = os.pidfd_open(int(out.split()[1]))
-    stack.callback(os.close, successor)
-    stack.callback(signal.pidfd_send_signal, successor, signal.SIGKILL)
+    stack.enter_context(support.killing(int(out.split()[1])))
     proxy.process.wait(30)
 
 

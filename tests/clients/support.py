@@ -5,8 +5,10 @@ import contextlib
 import os
 import pathlib
 import resource
+import signal
 import sys
 import tempfile
+from collections.abc import Iterator
 
 from tests.lib import cluster, seeds
 
@@ -16,6 +18,19 @@ LANGUAGES = ("go", "python", "node", "java")
 def describe(error):
     """One line, also for grpcio's errors."""
     return f"{error.code().name}: {error.details()}" if hasattr(error, "details") else f"{type(error).__name__}: {error}"
+
+
+@contextlib.contextmanager
+def killing(pid: int) -> Iterator[None]:
+    """Kills a process that is not a child at the end of the block, unless it has exited."""
+    # Some builds of Python lack os.pidfd_open(). This file also becomes unreadable when the process is gone, even if its ID is reused.
+    with open(f"/proc/{pid}/stat", "rb", buffering=0) as status:
+        try:
+            yield
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                status.read()
+                os.kill(pid, signal.SIGKILL)
 
 
 def add_selection(parser, flag, names):
