@@ -16,7 +16,7 @@ test_packages=(
 # Not every release of Debian has these. Tests that need a missing one are skipped.
 optional_test_packages=(python3-etcd3)
 lint_packages=(clang-22 clang-format-14 clang-tidy-22 shellcheck)
-fuzz_packages=(clang-22 libclang-rt-22-dev)
+fuzz_packages=(clang-22 libclang-rt-22-dev llvm-22)  # llvm-22 puts names in the stack traces
 browser_packages=(chromium)
 network_packages=(nftables)
 chroot_packages=(debootstrap dpkg-dev file)

@@ -64,6 +64,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   return 0;
 }
 
-// The simulator's seams define some of the product's classes a second time.
+// The simulator's seams define some of the product's classes a second time. The check for use after
+// return moves local variables off the stacks of the simulated threads, and the leak check, which
+// runs while they are suspended, would then miss everything that those variables own.
 // NOLINTNEXTLINE(bugprone-reserved-identifier, readability-identifier-naming)
-extern "C" const char* __asan_default_options() { return "detect_odr_violation=0"; }
+extern "C" const char* __asan_default_options() {
+  return "detect_odr_violation=0:detect_stack_use_after_return=0";
+}
