@@ -143,6 +143,9 @@ function(gatehouse_test name)
   # Optimising GoogleTest's macros doubles the compiler's time, for code that runs once. What is tested stays optimised.
   target_compile_options(${name} PRIVATE -O0)
   target_link_options(${name} PRIVATE ${GATEHOUSE_TEST_LINKER})
+  if(CMAKE_CROSSCOMPILING)  # the emulator has only Debian's libraries
+    target_link_options(${name} PRIVATE ${GATEHOUSE_OWN_RUNTIME})
+  endif()
   gatehouse_precompile(${name} gtest ${arg_DEPS})
   string(JOIN - label unit ${arg_LABELS})  # gtest_discover_tests cannot pass a list
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/" TEST_FILTER "${arg_FILTER}"
