@@ -16,6 +16,11 @@ namespace gatehouse::metrics {
 
 namespace {
 
+// prometheus::CheckLabelName() has different parameters in different releases.
+bool is_label_name(const std::string& name) {
+  return prometheus::CheckMetricName(name) && !name.contains(':');
+}
+
 prometheus::MetricType type_of(Kind kind) {
   switch (kind) {
     case Kind::kCounter:
@@ -70,7 +75,7 @@ struct Registry::State : prometheus::Collectable {
     }
     CHECK_MSG(prometheus::CheckMetricName(std::string(name)), name);
     CHECK_MSG(help.find_first_of("\\\n") == std::string_view::npos, name);  // it is not escaped
-    for (const std::string& label : labels) CHECK_MSG(prometheus::CheckLabelName(label), label);
+    for (const std::string& label : labels) CHECK_MSG(is_label_name(label), label);
     if (kind == Kind::kHistogram) {
       CHECK_MSG(!bounds.empty() && bounds.size() <= kMaxBuckets, name);
       CHECK_MSG(
@@ -135,7 +140,7 @@ struct Registry::State : prometheus::Collectable {
 
 Registry::Registry() : state_(std::make_unique<State>()) {}
 Registry::Registry(Registry& whole, Labels labels) : Registry() {
-  for (const auto& [name, value] : labels) CHECK_MSG(prometheus::CheckLabelName(name), name);
+  for (const auto& [name, value] : labels) CHECK_MSG(is_label_name(name), name);
   state_->whole = whole.state_.get();
   state_->part_labels = std::move(labels);
   state_->whole->parts.push_back(state_.get());
