@@ -116,7 +116,7 @@ void LeasedRecords::withdraw(UniqueFunction<void()> done) {
       LOG_WARN(logger_, "this host's services stay registered until their lease expires",
                {"ttl-seconds", options_.ttl_s}, {"error", status.message()});
     } else if (logs && !records_.known.empty() && options_.linger_s > 0) {
-      LOG_INFO(logger_, "this host's services stay registered briefly, in case the proxy restarts",
+      LOG_INFO(logger_, "this host's services will be removed unless the proxy restarts",
                {"gone-after-seconds", options_.linger_s});
     } else if (logs) {
       LOG_INFO(logger_, "deregistered this host's services");
