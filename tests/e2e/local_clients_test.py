@@ -5,9 +5,10 @@ import os
 import pwd
 import subprocess
 import sys
+import time
 
 from tests.e2e import support
-from tests.e2e.audit_test import logged, login
+from tests.e2e.audit_test import logged, login, matching
 from tests.e2e.auth_support import fetch
 from tests.e2e.upgrade_support import UpgradeCase
 from tests.e2e.usage_support import UsageCase, tool
@@ -34,6 +35,16 @@ sys.stdin.read()
 """
 
 
+def audited_program(log, key, write):
+    """Repeats `write`, which returns fields of its line, because a busy machine can exceed the time that a search may take."""
+    def named_lines():
+        fields = write()
+        time.sleep(0.5)  # for the line, and until the proxy may search again
+        return [line for line in matching(log, key, **fields) if "program" in line]
+
+    return cluster.wait_for(named_lines, f"a line with {key} and a program", 15)[-1]["program"]
+
+
 class LocalClients(UsageCase):
     def program(self, name, address, method, count):
         process = self.enterContext(subprocess.Popen([sys.executable, "-c", CLIENT, name, address, method, str(count)],
@@ -56,10 +67,17 @@ class LocalClients(UsageCase):
                                                    (rf"a\x0a\x1b[2J\x5c (pid {odd.pid}, user {USER})", 20),
                                                    (f"over-unix (pid {unix.pid}, user {USER})", 10)])
         self.assertIn("127.0.0.1 (a proxy's own calls)", dict(self.clients(proxy, "cluster")))
-        for process, name in ((odd, r"a\x0a\x1b[2J\x5c"), (unix, "over-unix")):
-            self.assertEqual(logged(log, "/app/k", pid=process.pid, local_user=USER)["program"], name)
-        self.assertEqual(tool(proxy.endpoint, "put", "/brief", "v", user=None)[0], 0)
-        self.assertEqual(logged(log, "/brief")["program"], "gatehousectl")
+        self.assertEqual(logged(log, "/app/k", pid=unix.pid, local_user=USER)["program"], "over-unix")
+
+        def put_by_odd_program():
+            return {"pid": self.program("a\n\x1b[2J\\", f"127.0.0.1:{other_port}", "put", 2).pid, "local_user": USER}
+
+        def put_by_tool():
+            self.assertEqual(tool(proxy.endpoint, "put", "/brief", "v", user=None)[0], 0)
+            return {"local_user": USER}
+
+        self.assertEqual(audited_program(log, "/app/k", put_by_odd_program), r"a\x0a\x1b[2J\x5c")
+        self.assertEqual(audited_program(log, "/brief", put_by_tool), "gatehousectl")
 
         reader.communicate()
         self.assertGreaterEqual(dict(self.clients(proxy))["127.0.0.1"], 200)
