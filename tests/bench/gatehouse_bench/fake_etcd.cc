@@ -1,5 +1,7 @@
 #include "tests/bench/gatehouse_bench/fake_etcd.h"
 
+#include <gtest/gtest.h>
+
 #include <utility>
 
 #include "common/rpc/framing.h"
@@ -89,7 +91,7 @@ class FakeEtcd::Call final : public http::StreamHandler {
     } else if (path_ == "/etcdserverpb.Lease/LeaseKeepAlive") {
       ++owner_.keepalives;
       pb::LeaseKeepAliveRequest request;
-      request.ParseFromArray(bytes.data(), size);
+      EXPECT_TRUE(request.ParseFromArray(bytes.data(), size));
       pb::LeaseKeepAliveResponse alive;
       alive.set_id(request.id());
       alive.set_ttl(owner_.leases_expire ? 0 : 60);
@@ -98,7 +100,7 @@ class FakeEtcd::Call final : public http::StreamHandler {
       owner_.put(bytes);
     } else if (path_ == "/etcdserverpb.KV/Txn") {
       pb::TxnRequest txn;
-      txn.ParseFromArray(bytes.data(), size);
+      EXPECT_TRUE(txn.ParseFromArray(bytes.data(), size));
       for (const auto& op : txn.success()) owner_.put(op.request_put().SerializeAsString());
     }
   }
@@ -170,7 +172,7 @@ void FakeEtcd::cancel_watches(const std::string& reason) {
 
 void FakeEtcd::put(std::string_view put_request) {
   pb::PutRequest request;
-  request.ParseFromArray(put_request.data(), static_cast<int>(put_request.size()));
+  EXPECT_TRUE(request.ParseFromArray(put_request.data(), static_cast<int>(put_request.size())));
   ++puts[request.key()];
   pb::WatchResponse event;
   auto* key_value = event.add_events()->mutable_kv();

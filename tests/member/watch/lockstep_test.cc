@@ -85,7 +85,7 @@ struct Modelled {
       if (entry->revision.main < w.from || entry->revision.main > upto) continue;
       if (!range.contains(entry->key) || w.request.shape.drops(entry->deleted)) continue;
       mvccpb::Event e;
-      e.mutable_kv()->ParseFromString(entry->record);
+      EXPECT_TRUE(e.mutable_kv()->ParseFromString(entry->record));
       if (entry->deleted) {
         e.set_type(mvccpb::Event::DELETE);
         e.mutable_kv()->set_mod_revision(entry->revision.main);
@@ -93,7 +93,7 @@ struct Modelled {
       std::string bare = describe(e);
       const LogEntry* previous = rig.store.log().at(entry->key, entry->revision.main - 1);
       if (w.request.shape.prev_kv && previous != nullptr) {
-        e.mutable_prev_kv()->ParseFromString(previous->record);
+        EXPECT_TRUE(e.mutable_prev_kv()->ParseFromString(previous->record));
       }
       want.push_back({entry->revision.main, std::move(bare), describe(e)});
     }

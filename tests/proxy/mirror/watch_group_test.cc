@@ -116,10 +116,10 @@ class WatchGroupTest : public ::testing::Test {
   void change(bool deleted, const std::string& key, EntryRef entry) {
     mvccpb::Event event;
     if (deleted) event.set_type(mvccpb::Event::DELETE);
-    event.mutable_kv()->ParseFromString(std::string(entry->record()));
+    EXPECT_TRUE(event.mutable_kv()->ParseFromString(std::string(entry->record())));
     Told told{next_, deleted, key, "", event.ShortDebugString()};
     if (const auto before = living_.find(key); before != living_.end()) {
-      event.mutable_prev_kv()->ParseFromString(std::string(before->second->record()));
+      EXPECT_TRUE(event.mutable_prev_kv()->ParseFromString(std::string(before->second->record())));
     }
     told.with_previous = event.ShortDebugString();
     all.push_back(std::move(told));
