@@ -3,6 +3,7 @@
 #include <google/protobuf/util/time_util.h>
 
 #include "common/base/check.h"
+#include "common/base/trim.h"
 
 namespace gatehouse::codec {
 
@@ -22,6 +23,7 @@ std::string format_rfc3339(int64_t seconds, int64_t fraction, size_t digits) {
 std::optional<std::chrono::nanoseconds> parse_rfc3339(std::string_view text) {
   constexpr auto kLatest =
       std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds::max());
+  if (trim(text) != text) return std::nullopt;  // only some releases of protobuf refuse this
   google::protobuf::Timestamp time;
   if (!TimeUtil::FromString(std::string(text), &time) || time.seconds() < 0) return std::nullopt;
   if (time.seconds() >= kLatest.count()) return kLatest;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/protobuf_text.h"
 #include "etcd/transcode/transcoder.h"
 
 namespace gatehouse::gateway {
@@ -24,7 +25,7 @@ std::string outcome_of(const transcode::Route& route, std::string_view query, st
   if (!status.ok()) return status.message();
   const std::unique_ptr<google::protobuf::Message> message(route.request->New());
   EXPECT_TRUE(message->ParseFromString(*request));
-  return message->ShortDebugString();
+  return single_line_text(*message);
 }
 
 struct QueryCase {
