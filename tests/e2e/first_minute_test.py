@@ -11,7 +11,7 @@ import subprocess
 
 from tests.e2e import support
 from tests.lib import certificates, cluster, etcd_rest
-from tests.lib.cluster import OURS, EtcdCluster, command, wait_for
+from tests.lib.cluster import GATEHOUSECTL, OURS, EtcdCluster, command, wait_for
 
 
 class Case(support.Case):
@@ -74,7 +74,7 @@ class CachedRead(Case):
 
     def assert_first_read_has_the_header(self, endpoint, *tls_flags):
         for words in (["user", "add", "root:pw"], ["user", "grant-role", "root", "root"], ["put", "/motd", "hello"], ["auth", "enable"]):
-            self.assertEqual(command(os.environ["GATEHOUSECTL"], f"--endpoints={endpoint}", *tls_flags, *words).returncode, 0)
+            self.assertEqual(command(GATEHOUSECTL, f"--endpoints={endpoint}", *tls_flags, *words).returncode, 0)
         proxy = self.proxy([endpoint], "--user=root:pw", *tls_flags)
         done = command("curl", "-si", "-u", "root:pw", f"{proxy.endpoint}/v3/key?key=/motd")
         self.assertRegex(done.stdout, r"(?s)^HTTP/1.1 200.*X-Gatehouse-Cache: miss.*hello")

@@ -185,6 +185,8 @@ class Checks(AgentCase):
         self.assertNotEqual(beat("-u", "reader:pw"), 200)
 
     def test_the_output_of_a_check_needs_a_login_or_the_socket(self):
+        if os.geteuid() != 0:
+            self.skipTest("commands are taken only from files of root")
         self.enable_auth()
         path = self.scratch() / "s"
         check = {**FAST, "exec": ["sh", "-c", "echo s3cret; exit 1"]}
