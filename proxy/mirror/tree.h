@@ -98,9 +98,12 @@ size_t child_slot(const Tree::Node& node, std::string_view key);
 template <typename Visit>
 bool visit_below(const Tree::Node& node, const KeyRange& range, bool from_start, Visit& visitor) {
   if (node.leaf) {
+    // One comparison per leaf spares one per key, except in the leaf where the range ends.
+    const bool ends_here =
+        !range.open() && node.used > 0 && node.least[node.used - 1]->key() >= range.end;
     for (size_t i = from_start ? 0 : lower_slot(node, range.key); i < node.used; ++i) {
       const Entry& entry = *node.least[i];
-      if (!range.open() && entry.key() >= range.end) return false;
+      if (ends_here && entry.key() >= range.end) return false;
       if (!visitor(entry)) return false;
     }
     return true;
