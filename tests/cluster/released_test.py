@@ -47,6 +47,7 @@ OLD_REVISION = 100
 PARTS = {"VERSION", "one", "m1", "m2", "m3", "three", "mirror", "users", "agent", "backup", "one-state", "three-state",
          "drained-host", "group-host", "dns-mirror", "bucket", "kept-host"}
 PIECE = 1 << 20
+ZEROS = bytes(PIECE)
 
 
 def unpack(archive, directory):
@@ -60,7 +61,7 @@ def unpack(archive, directory):
             elif entry.isfile():
                 with files.extractfile(entry) as source, open(path, "wb") as to:
                     while piece := source.read(PIECE):
-                        if piece.count(0) == len(piece):
+                        if ZEROS.startswith(piece):
                             to.seek(len(piece), 1)
                         else:
                             to.write(piece)

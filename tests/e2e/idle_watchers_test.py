@@ -3,7 +3,6 @@
 
 import http.client
 import json
-import os
 import subprocess
 
 from tests.e2e import support
@@ -58,7 +57,7 @@ class IdleWatchers(AuthCase):
 
     def test_the_tool_resumes_and_prints_only_events(self):
         self.start()
-        command = [os.environ["GATEHOUSECTL"], "--endpoints", self.member.endpoint, "watch", "idle"]
+        command = [cluster.GATEHOUSECTL, "--endpoints", self.member.endpoint, "watch", "idle"]
         tool = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE))
         self.addCleanup(tool.kill)
         self.wait_for_watchers(1)

@@ -3,7 +3,6 @@
 wrong_cluster_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
-import os
 import pathlib
 import shutil
 import signal
@@ -51,7 +50,7 @@ class Ours(Case):
 
     def restore_other(self, source: cluster.Member, by_etcd: bool) -> None:
         snapshot = self.scratch() / "snapshot.db"
-        tool = cluster.oracle_bin() / "etcdctl" if by_etcd else pathlib.Path(os.environ["GATEHOUSECTL"])
+        tool = cluster.oracle_bin() / "etcdctl" if by_etcd else pathlib.Path(cluster.GATEHOUSECTL)
         self.assertEqual(cluster.command(tool, "--endpoints", source.endpoint, "snapshot", "save", snapshot)[0], 0)
         self.other.kill()
         shutil.rmtree(self.other.data_dir)
