@@ -43,7 +43,8 @@ STAGES = {
                          "latest release", (
         # Too much CPU for the default stage.
         r"sim/(raft-)?(seeds|replay)", r"sim_linearizability_test", r"test_port_corpus",
-        r"test_member_(mvcc|watch|lease|raft_simulation)", r"test_proxy_mirror", r"test_common_tls_openssl", r"rpc_stock_test",
+        r"test_member_(mvcc|watch|lease|raft_simulation|backend|backup|membership|replica|transport)",
+        r"test_proxy_(mirror|queue|services|upstream)", r"test_common_tls_openssl", r"rpc_stock_test",
         r"bench_.*", r"bench/(paired|side_by_side)", r"hardening", r"runner/.*", r"crash/files",
         r"conformance/(rest-1|mirror-grpc-etcd-3\.4)",
         r"e2e/(client_memory|heavy_requests|greedy_readers|large_delete|large_responses|broken_responses|proxy_large_events)",
