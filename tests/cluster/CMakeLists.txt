@@ -9,6 +9,11 @@ foreach(theme failover snapshot membership lease corruption many_keys mixed auth
     COMMAND ${GATEHOUSE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${theme}_test.py --member $<TARGET_FILE:gatehouse-member>)
   set_tests_properties(cluster/${theme} PROPERTIES TIMEOUT 240 LABELS cluster SKIP_RETURN_CODE 77)
 endforeach()
+# It opens one archive after the other, and each release adds one.
+file(GLOB archives released/*.tar.xz)
+list(LENGTH archives count)
+math(EXPR timeout "30 * ${count}")
+set_tests_properties(cluster/released PROPERTIES TIMEOUT ${timeout})
 # One case keeps all processors busy, and another counts connections, which a busy machine increases.
 set_tests_properties(cluster/lease PROPERTIES RUN_SERIAL ON)
 
