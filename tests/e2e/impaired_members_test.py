@@ -111,7 +111,10 @@ class Impaired:
         bad.start()
         proxy = self.fed_by(bad)
         client = self.client(proxy)
-        self.assertEqual(client.value("/m/k", serializable=True), b"broken-value")
+        # New connections put the mirror in doubt. In front of etcd 3.4, any member may answer until it is verified again.
+        wait_for(lambda: client.value("/m/k", serializable=True) == b"broken-value"
+                 and self.metric(proxy, "cache_requests_total", result="hit"),
+                 "the mirror to serve the broken value")
         client.call(ALARM, etcd_grpc.message(f1=ACTIVATE, f2=named, f3=CORRUPT))
         wait_for(lambda: client.value("/m/k", serializable=True) == b"intact-value", "the intact value", PATIENCE_S)
         wait_for(lambda: self.metric(proxy, "cache_reloads_total") > 1, "the mirror to reload", PATIENCE_S)
