@@ -91,6 +91,12 @@ void add_mirror_metrics(metrics::Registry& registry, const mirror::Mirrors& mirr
   }
 }
 
+const char* cause_of_denial(const Shared& shared) {
+  if (!shared.account) return "the proxy needs a --user who may read it";
+  return shared.account->refusal().empty() ? "the proxy's --user may not read it"
+                                           : "the proxy's --user cannot sign in";
+}
+
 // Anyone may read these, so they name only configured prefixes and files, as the metrics do. DNS
 // reports on its own mirror.
 std::vector<std::string> other_problems(const Shared& shared) {
@@ -104,8 +110,8 @@ std::vector<std::string> other_problems(const Shared& shared) {
     if (each->state() != mirror::State::kDenied) continue;
     problems.emplace_back("mirror ")
         .append(each->whole() ? "\"\"" : each->prefix())
-        .append(shared.account ? ": the proxy's --user may not read it"
-                               : ": the proxy needs a --user who may read it");
+        .append(": ")
+        .append(cause_of_denial(shared));
   }
   return problems;
 }

@@ -98,6 +98,8 @@ class Causes(support.Case):
             self.assertEqual(done.returncode, 0, done)
             self.assertEqual([(each["verdict"], each["text"]) for each in json.loads(done.stdout) if each["about"] == "proxy"],
                              [("note", f"{proxy.endpoint} does not serve mirror /secret: {cause}")])
+        refused = self.proxy([member.endpoint], "--mirror=/app/", "--user=app:wrong")
+        wait_for(lambda: "[!]mirror /app/: the proxy's --user cannot sign in\n" in readiness(refused)[1], "the refused login in /readyz")
         cluster.ctl(member, "--user=root:pw", "role", "grant-permission", "app", "read", "--prefix", "/secret")
         wait_for(lambda: readiness(proxy) == (200, "[+]linearizable_read ok\nok\n"), "the mirror to load")
 
