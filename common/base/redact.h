@@ -18,10 +18,23 @@ inline std::string redact_url_password(std::string text) {
   return text;
 }
 
-// A malformed "-name=value" for an error message: without the value, which may be a password.
+// The characters that users put between a flag's name and its value. Only "=" is valid.
+inline constexpr std::string_view kFlagNameEnds = "=: \t";
+
+// An argument that was not understood, for an error message: without its value, which may be a
+// password. "--name=value" becomes "--name". In the other forms, "***" shows where the value was.
 inline std::string without_flag_value(std::string_view word) {
-  const size_t equals = word.find('=');
-  return std::string(equals == word.find_first_not_of('-') ? word : word.substr(0, equals));
+  const bool flag = word.starts_with('-');
+  // In a word without a dash, a colon is more likely to be part of an address.
+  const size_t end = flag ? word.find_first_of(kFlagNameEnds) : word.find('=');
+  const std::string name(word.substr(0, end));
+  // Some database clients take a password as -pSECRET.
+  if (name.starts_with("-p") &&
+      name.find_first_not_of("-abcdefghijklmnopqrstuvwxyz") != name.npos) {
+    return "-p***";
+  }
+  if (end == word.npos || end == word.find_first_not_of('-')) return std::string(word);
+  return flag && word[end] == '=' ? name : name + word[end] + "***";
 }
 
 }  // namespace gatehouse

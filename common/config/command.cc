@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <string>
 
+#include "common/base/redact.h"
 #include "common/config/config.h"
 #include "common/config/option_value.h"
 
@@ -32,7 +33,8 @@ std::optional<Exit> take_command(const Schema& schema, std::vector<std::string_v
     help = help || *word == "--help" || *word == "-h" || *word == "help";
     if (help) break;
     if (!word->starts_with('-')) {
-      return refuse("unknown command " + quote(*word) + " for " + quote(parent));
+      return refuse("unknown command " + quote(without_flag_value(*word)) + " for " +
+                    quote(parent));
     }
     if (takes_next_word(schema, *word) && word + 1 != words->end()) ++word;
   }

@@ -92,7 +92,7 @@ class Parser {
         if (!flags_.help) {
           fail("unknown shorthand flag: '" + std::string(1, word[1]) + "' in " +
                without_flag_value(word));
-          flags_.errors.back().nearest = nearest_flag(word.substr(1, word.find('=') - 1));
+          flags_.errors.back().nearest = nearest_flag(word.substr(1));
         }
       }
     }
@@ -106,12 +106,12 @@ class Parser {
     flags_.errors.push_back({go() ? 2 : 1, std::move(message), true, option});
   }
 
-  std::string nearest_flag(std::string_view name) const {
+  std::string nearest_flag(std::string_view word) const {
     std::vector<std::string> names;
     for (const Option& option : schema_.options) {
       if (!option.hidden) names.push_back(option.name);
     }
-    return nearest_name(name, names);
+    return nearest_name(word.substr(0, word.find_first_of(kFlagNameEnds)), names);
   }
 
   // The next word may be the value of a flag that nobody knows.
@@ -127,11 +127,12 @@ class Parser {
   // With pflag's rules other words may stand anywhere; no program of ours takes any.
   void stray_word(std::string_view word) {
     // It may be a password, or part of one.
-    if (previous_ != nullptr && previous_->secret) word = "***";
+    const bool secret = previous_ != nullptr && previous_->secret;
+    const std::string shown = quote(secret ? "***" : without_flag_value(word));
     if (go()) {
-      flags_.errors.push_back({1, quote(word) + " is not a valid flag", false});
+      flags_.errors.push_back({1, shown + " is not a valid flag", false});
     } else {
-      fail("unknown command " + quote(word) + " for " + quote(schema_.program));
+      fail("unknown command " + shown + " for " + quote(schema_.program));
     }
     if (previous_ != nullptr && previous_->type == Type::kList) {
       flags_.errors.back().hint =
@@ -168,14 +169,16 @@ class Parser {
 
   // https://pkg.go.dev/flag#hdr-Command_line_flag_syntax
   void go_flag(std::string_view text) {
-    const std::optional<Word> word = split_word(text.substr(text[1] == '-' ? 2 : 1));
+    const size_t dashes = text[1] == '-' ? 2 : 1;
+    const std::optional<Word> word = split_word(text.substr(dashes));
     if (!word.has_value()) return fail("bad flag syntax: " + without_flag_value(text));
     const std::string name(word->name);
     const size_t index = find(name);
     if (index == SIZE_MAX) {
       flags_.help = name == "help" || name == "h";
-      if (!flags_.help) fail_at_unknown(*word, "flag provided but not defined: -" + name);
-      return;
+      if (flags_.help) return;
+      return fail_at_unknown(
+          *word, "flag provided but not defined: -" + without_flag_value(text).substr(dashes));
     }
     const Option& option = schema_.options[index];
     const std::optional<std::string_view> value = value_of(*word, option);
@@ -209,7 +212,7 @@ class Parser {
     const size_t index = find(word->name);
     if (index == SIZE_MAX) {
       flags_.help = word->name == "help";
-      if (!flags_.help) fail_at_unknown(*word, "unknown flag: --" + std::string(word->name));
+      if (!flags_.help) fail_at_unknown(*word, "unknown flag: " + without_flag_value(text));
       return;
     }
     const Option& option = schema_.options[index];

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "common/base/redact.h"
 #include "common/base/spelling.h"
 #include "common/net/address.h"
 #include "ctl/cli/help.h"
@@ -69,7 +70,7 @@ Exit flag_error(const Status& status, const FlagValues& values, const std::strin
   const std::string& message = status.message();
   if (!message.starts_with("unknown ")) return usage_error(message);
   std::string word = message.substr(message.rfind(" -") + 1);
-  word = word.substr(0, word.find('='));
+  word = word.substr(0, word.find_first_of(kFlagNameEnds));
   std::vector<std::string> names;
   for (const Flag* flag : values.all()) names.emplace_back(flag->name);
   const std::string nearest = word.size() > 2 ? nearest_name(word, names) : "";
@@ -170,7 +171,8 @@ Found find_command(const Command& root, std::span<const std::string> arguments) 
 
 std::string unknown_command(const Command& root, const std::string& program,
                             const std::string& word) {
-  std::string text = "unknown command " + go_quote(word) + " for " + go_quote(program);
+  std::string text =
+      "unknown command " + go_quote(without_flag_value(word)) + " for " + go_quote(program);
   std::string near;
   for (const Command& command : root.commands) {
     // These are close to most short words, and would change etcdctl's suggestions.
@@ -205,8 +207,8 @@ int run_program(const Command& root, const std::string& program,
   }
   if (!parsed.help && command.run == nullptr && !parsed.words.empty()) {
     // With help and exit code 0, a script would take `snapshot svae` for a success.
-    const std::string text = "unknown command " + go_quote(parsed.words[0]) + " for " +
-                             go_quote(called_as(found.path, program));
+    const std::string text = "unknown command " + go_quote(without_flag_value(parsed.words[0])) +
+                             " for " + go_quote(called_as(found.path, program));
     return report(usage_error(text), found.path, program);
   }
   if (parsed.help || command.run == nullptr) {

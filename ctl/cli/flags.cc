@@ -213,7 +213,7 @@ Status parse_long(std::string_view argument, const std::string* next, FlagValues
   const Flag* flag = values.find(name);
   if (flag == nullptr) {
     if (name == "help") return parsed.help = true, Status();
-    return invalid_argument("unknown flag: --" + std::string(name));
+    return invalid_argument("unknown flag: " + without_flag_value(argument));
   }
   if (equals != std::string_view::npos) return set_named(*flag, body.substr(equals + 1), values);
   if (flag->kind == FlagKind::kBool) return set_named(*flag, "true", values);
@@ -227,12 +227,13 @@ Status parse_short(std::string_view argument, const std::string* next, FlagValue
   std::string_view letters = argument.substr(1);
   while (!letters.empty()) {
     const char letter = letters[0];
-    const std::string in = "'" + std::string(1, letter) + "' in -" + std::string(letters);
+    const std::string in =
+        "'" + std::string(1, letter) + "' in " + without_flag_value("-" + std::string(letters));
     letters.remove_prefix(1);
     const Flag* flag = values.find(letter);
     if (flag == nullptr) {
       if (letter == 'h') return parsed.help = true, Status();
-      return invalid_argument("unknown shorthand flag: " + without_flag_value(in));
+      return invalid_argument("unknown shorthand flag: " + in);
     }
     if (letters.size() > 1 && letters[0] == '=') {
       return set_named(*flag, letters.substr(1), values);

@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """A natural mistake in a flag, a file or a command works as meant or names its cause.    mistakes_test.py [--proxy PROGRAM] [TEST]"""
 
+import itertools
 import json
 import re
 import shlex
@@ -131,7 +132,9 @@ class Flags(support.Case):
                                      ([support.PROXY, "--listen", "a:1"], 2, "listen-addr"),
                                      ([support.PROXY, "grpc-proxy", "start", "--mirorr=a"], 1, "mirror"),
                                      ([support.PROXY, "gateway", "start", "-endpoints=a:1"], 1, "endpoints"),
+                                     ([support.PROXY, "--endpoints a:1"], 2, "endpoints"),
                                      ([member_program(), "--nmae=a"], 2, "name"),
+                                     ([GATEHOUSECTL, "get", "a", "--user:root:pw"], 1, "user"),
                                      ([GATEHOUSECTL, "get", "a", "--prefx"], 1, "prefix"),
                                      ([GATEHOUSECTL, "get", "a", "-endpoints=a:1"], 1, "endpoints"),
                                      ([GATEHOUSECTL, "--ca-cert=a", "get", "a"], 1, "cacert")):
@@ -139,6 +142,17 @@ class Flags(support.Case):
                 done = command(*words)
                 lines = done.stderr.splitlines()
                 self.assertEqual((done.returncode, len(lines), lines[1]), (code, 3, f"Did you mean --{nearest}?"))
+
+    def test_an_argument_that_is_not_understood_is_reported_without_its_password(self):
+        programs = ([support.PROXY], [support.PROXY, "--check-config"], [support.PROXY, "grpc-proxy"],
+                    [support.PROXY, "grpc-proxy", "start"], [member_program()], [GATEHOUSECTL], [GATEHOUSECTL, "user"])
+        words = ("--password:hunter2", "--password hunter2", "-phunter2", "-uroot:hunter2", "password=hunter2", "—password=hunter2")
+        for program, word in itertools.product(programs, words):
+            with self.subTest(program=program, word=word):
+                done = command(*program, word)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertRegex(done.stdout + done.stderr, r'\*\*\*|"start" is missing')
+                self.assertNotIn("hunter2", done.stdout + done.stderr)
 
     def test_a_list_with_spaces_is_told_to_use_commas(self):
         for words, flag in (([support.PROXY, "--endpoints", "a:1"], "endpoints"),
