@@ -58,9 +58,6 @@ def main():
                 read = run("groff", "-man", "-Tascii", "-ww", work / page)
                 check(read.returncode == 0 and not read.stderr, f"groff reads {page}: {read.stderr[:200]}")
         check(run(tool, "man", work / "nowhere").returncode == 6, "man into a directory that is not there")
-        slow = run(tool, "check", "disk", work)
-        check("IOPS" in slow.stdout and ("PASS" in slow.stdout) == (slow.returncode == 0), f"check disk: {slow}")
-        check(not list(work.glob("*.tmp")), "check disk leaves nothing behind")
     return 1 if failures else 0
 
 

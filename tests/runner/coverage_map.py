@@ -117,7 +117,7 @@ ROWS = {
     "ctl/cert": "e2e/cert_command e2e/setup",
     "ctl/cli": f"{TOOL} ctl/shells compatibility/flags e2e/references",
     "ctl/client": f"{TOOL} ctl/endpoints ctl/long_running e2e/credentials e2e/causes",
-    "ctl/commands": f"{TOOL} ctl/long_running e2e/auth_init e2e/autopilot_commands e2e/lost_services e2e/usage "
+    "ctl/commands": f"{TOOL} ctl/check_disk ctl/long_running e2e/auth_init e2e/autopilot_commands e2e/lost_services e2e/usage "
                     "e2e/snapshot_files e2e/references compatibility/flags",
     "ctl/doctor": "e2e/doctor* e2e/causes cluster/recovery thresholds",
     "ctl/offline": f"{TOOL} ctl/import-v2 e2e/backup_restore e2e/backup_doubt e2e/snapshot_files cluster/salvage",
