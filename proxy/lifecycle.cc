@@ -72,6 +72,10 @@ void Lifecycle::serve() {
     ready_by_ms_ = parts_.loop.now_ms() + kAwaitDnsMs;
     await_dns();
   }
+  // Until it has received the report above, the old process may kill this one.
+  parts_.threads[0].post([this] {
+    if (dns::Server* const server = dns_server()) server->serve();
+  });
   const std::vector<loop::EventLoop*> loops = parts_.threads.loops();
   watchdog_.emplace(parts_.loop, std::vector<env::Executor*>(loops.begin(), loops.end()),
                     [this](const Status& status) { log_notify_failure(status); });

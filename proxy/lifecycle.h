@@ -49,8 +49,8 @@ class Lifecycle final : private upgrade::Upgrader::Host {
   // Opens the listeners with `listen`. In an upgrade, it blocks until the mirrors are loaded and
   // the old process has agreed. Then call serve(), or stop() after a failure, and run the loop.
   Status prepare(const std::function<Status()>& listen);
-  // Registers the host's services. Reports that the proxy is ready once it resolves names, or
-  // after a few seconds if it cannot.
+  // Registers the host's services and starts to answer DNS queries. Reports that the proxy is ready
+  // once it resolves names, or after a few seconds if it cannot.
   void serve();
   void start_upgrade() { upgrader_.start(); }
   void stop();

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/unique_fd.h"
 #include "common/loop/internals.h"
 #include "common/loop/listening_sockets.h"
@@ -97,9 +98,6 @@ Result<std::unique_ptr<DatagramSocket>> DatagramSocket::bind(EventLoop& loop,
   if (!local.ok()) return local.status();
   if (!ask_for_destinations(fd, local->family())) return uv_status(context, -errno);
   state->local = *local;
-  state->watcher =
-      std::make_unique<PollWatcher>(loop, fd, [raw = state.get()](int) { raw->read_some(); });
-  state->watcher->watch(UV_READABLE);
   return std::unique_ptr<DatagramSocket>(new DatagramSocket(std::move(state)));
 }
 
@@ -107,6 +105,13 @@ DatagramSocket::DatagramSocket(std::unique_ptr<State> state) : state_(std::move(
 DatagramSocket::~DatagramSocket() = default;
 
 const SocketAddress& DatagramSocket::local_address() const { return state_->local; }
+
+void DatagramSocket::start_reading() {
+  CHECK(state_->fd.valid());
+  state_->watcher = std::make_unique<PollWatcher>(state_->loop, state_->fd.get(),
+                                                  [raw = state_.get()](int) { raw->read_some(); });
+  state_->watcher->watch(UV_READABLE);
+}
 
 void DatagramSocket::stop_reading() { state_->watcher.reset(); }
 void DatagramSocket::close() { state_->close(); }

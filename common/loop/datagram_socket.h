@@ -38,14 +38,16 @@ class DatagramSocket {
   // The bytes are valid only during the call.
   using OnDatagram = UniqueFunction<void(std::string_view bytes, const Route& from)>;
 
-  // Binds and starts to read. An IPv6 wildcard takes IPv4 too. Errors are Unavailable and name the
-  // address: "listen udp 127.0.0.1:53: permission denied". `sockets` is as in AcceptorOptions.
+  // An IPv6 wildcard takes IPv4 too. Errors are Unavailable and name the address:
+  // "listen udp 127.0.0.1:53: permission denied". `sockets` is as in AcceptorOptions.
   static Result<std::unique_ptr<DatagramSocket>> bind(EventLoop& loop, const SocketAddress& address,
                                                       OnDatagram on_datagram,
                                                       ListeningSockets* sockets = nullptr);
   // Not inside its own callback.
   ~DatagramSocket();
 
+  // Once, before close(). Until then, datagrams wait in the kernel.
+  void start_reading();
   // Leaves further datagrams to the other processes that have this socket. send() still works.
   void stop_reading();
   // Frees the address; send() fails from now on. Not inside its own callback.

@@ -4,6 +4,7 @@
 import json
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
@@ -11,7 +12,7 @@ import subprocess
 from tests.e2e import support
 from tests.e2e.auth_support import Code, etcd_grpc
 from tests.e2e.upgrade_support import UpgradeCase, connection_to, request, resolves, running
-from tests.lib import cluster
+from tests.lib import cluster, dns_message
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64
 
@@ -103,6 +104,31 @@ class Upgrade(UpgradeCase):
         self.assertEqual(created(users, RECORD), revision)
         self.stop()
         self.assertIsNone(created(users, RECORD), "the old process must have resumed its services")
+
+    def test_dns_queries_are_left_to_the_old_process_until_the_takeover(self):
+        self.configure(self.users(), services_ttl="60s")
+        self.start()
+        gate = self.home / "gate"
+        self.install(f'until [ -e {gate} ]; do sleep 0.05; done; exec {support.PROXY} "$@"')
+        os.kill(self.pid, signal.SIGUSR2)
+        successor = int(wait_for(lambda: re.search(r" as process (\d+)", self.first.log()), "the new process")[1])
+        # The loop that accepts this connection has then sent everything that the new process needs to open its listeners.
+        request(connection_to(self.port), "/livez")
+        os.kill(self.pid, signal.SIGSTOP)
+        self.addCleanup(self.first.process.send_signal, signal.SIGCONT)
+        gate.touch()
+        wait_for(lambda: self.first.log().count("listening for metrics requests") == 2, "the new process's last listener")
+
+        query = dns_message.question("web.cluster.local")
+        tcp, udp = self.enterContext(support.connect(self.dns)), self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        udp.settimeout(support.CALL_TIMEOUT_S)
+        udp.sendto(query, ("127.0.0.1", self.dns))
+        tcp.sendall(len(query).to_bytes(2) + query)
+        self.assertEqual(select.select([tcp, udp], [], [], 0.5)[0], [], "the new process answered before it took over")
+        os.kill(successor, signal.SIGKILL)
+        os.kill(self.pid, signal.SIGCONT)
+        for answer in (udp.recv(512), tcp.recv(512)[2:]):
+            self.assertEndsWith(answer, socket.inet_aton("127.0.0.1"))
 
     def test_a_file_that_the_new_process_refuses_leaves_the_old_one_serving(self):
         users = self.users()

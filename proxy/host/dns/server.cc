@@ -89,7 +89,13 @@ Status Server::bind(const loop::SocketAddress& address, loop::ListeningSockets* 
   if (!acceptor.ok()) return acceptor.status();
   acceptor_ = *std::move(acceptor);
   datagrams_ = *std::move(datagrams);
+  acceptor_->pause();
   return Status();
+}
+
+void Server::serve() {
+  acceptor_->resume();
+  datagrams_->start_reading();
 }
 
 void Server::retire(UniqueFunction<void()> done) {

@@ -33,6 +33,9 @@ class Server {
 
   // Once. Returns the address with the port that the kernel chose where it was 0. Errors name it.
   Result<net::Address> listen(const net::Address& address, loop::ListeningSockets* sockets);
+  // After listen(). Until this call, queries and connections are left to any other process that has
+  // the sockets, so that none is lost if this one fails to start.
+  void serve();
 
   // After listen(). Leaves new queries and connections to the next process. `done` is called once
   // those that have arrived here are finished, or after close().

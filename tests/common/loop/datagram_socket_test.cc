@@ -47,6 +47,7 @@ struct Echo {
         });
     EXPECT_TRUE(bound.ok()) << bound.status().to_string();
     socket = *std::move(bound);
+    socket->start_reading();
   }
 };
 
@@ -109,6 +110,7 @@ TEST(DatagramSocket, TakesABoundedNumberPerTurn) {
   Client client((*socket)->local_address());
   constexpr int kSent = 3 * DatagramSocket::kMaxReadsPerTurn / 2;
   for (int i = 0; i < kSent; ++i) client.send("x");
+  (*socket)->start_reading();
   ASSERT_TRUE(run_until(loop, [&] { return all == kSent; }));
   EXPECT_EQ(counter.most, DatagramSocket::kMaxReadsPerTurn);
 }

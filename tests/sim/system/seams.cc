@@ -184,6 +184,8 @@ Result<net::Address> dns::Server::listen(const net::Address& address, loop::List
   return address;
 }
 
+void dns::Server::serve() {}
+
 void templates::Templates::declare(const std::vector<TemplateDeclaration>& declared) {
   if (declared.empty()) return feeds_.clear();
   if (!feeds_.empty()) return;
