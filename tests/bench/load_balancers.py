@@ -3,7 +3,6 @@
 import contextlib
 import pathlib
 import re
-import socket
 import subprocess
 from collections.abc import Iterator
 
@@ -29,11 +28,6 @@ listen etcd
 """
 
 
-def listens(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
 @contextlib.contextmanager
 def haproxy(upstream: str, tls: certificates.Certificates, threads: int, directory: pathlib.Path) -> Iterator[bench.Server]:
     if not HAPROXY.exists():
@@ -46,7 +40,7 @@ def haproxy(upstream: str, tls: certificates.Certificates, threads: int, directo
     version = re.findall(r"\d+\.\d+\.\d+", bench.first_line(*daemon.argv, "-v"))[0]
     daemon.spawn()
     try:
-        cluster.wait_for(lambda: daemon.check_alive() and listens(port), "HAProxy to serve")
+        cluster.wait_for(lambda: daemon.check_alive() and cluster.listens(port), "HAProxy to serve")
         yield bench.Server(f"HAProxy {version}", f"127.0.0.1:{port}", [daemon.process.pid])
     finally:
         daemon.stop()

@@ -115,6 +115,7 @@ class Corruption(Case):
             lagging.start()
         intact.spawn()
         await_log(intact, "the cluster has lost writes")
+        intact.await_port(intact.client_port)
         self.assertIn("the leader lacks", call(intact, "/v3/kv/range", {"key": b64("k")})["message"])
         self.ctl(intact, "snapshot", "save", members.directory / "saved.db")
         self.assertIn(b"acknowledged", (members.directory / "saved.db").read_bytes())

@@ -23,6 +23,7 @@ def tool(*argv: object, program: pathlib.Path | None = None, code: int = 0) -> s
 
 
 def keys(member: cluster.Member) -> list[str]:
+    member.await_port(member.client_port)
     answer = call(member, "/v3/kv/range", {"key": b64("\0"), "range_end": b64("\0"), "serializable": True})
     assert "header" in answer, answer
     return [base64.b64decode(pair["key"]).decode() for pair in answer.get("kvs", [])]

@@ -121,6 +121,7 @@ class Histories(HistoryCase):
             member.kill()
         proxy.spawn()
         await_log(proxy, "mirror on disk: it belongs to another history")
+        proxy.await_port(proxy.port)
         answer = call(proxy, "/v3/kv/range", {"key": b64("undone"), "serializable": True})
         self.assertEqual(list(answer), ["header"])
 
@@ -284,9 +285,8 @@ class Histories(HistoryCase):
         await_log(stranger, "another token")
         stranger.process.send_signal(signal.SIGUSR1)
         await_log(stranger, "changed the log level")
-        client_port = int(stranger.endpoint.rpartition(":")[2])
-        wait_for(lambda: cluster.http_get(client_port, "/livez"), "the client port")
-        for port in stranger.health_port, client_port:
+        for port in stranger.health_port, stranger.client_port:
+            stranger.await_port(port)
             self.assertEqual(cluster.http_get(port, "/livez"), (200, b"ok\n"))
             for path in "/readyz", "/health":
                 status, body = cluster.http_get(port, path)

@@ -119,6 +119,7 @@ class Case(unittest.TestCase):
 
     def metric(self, member, name):
         """The sum of all series of this name."""
+        member.await_port(member.health_port)
         status, page = cluster.http_get(member.health_port, "/metrics")
         self.assertEqual(status, 200)
         values = [line.rpartition(" ")[2] for line in page.decode().splitlines()

@@ -154,6 +154,11 @@ def kind_of(kind):
     return kind if kind in KINDS else OURS
 
 
+def listens(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
 def http_get(port, path, timeout_s=5.0):
     """(status, body) of a GET on loopback, or None when nobody answers."""
     try:
@@ -234,6 +239,10 @@ class Daemon:
             raise kind(f"{self.name} ended with {code}:\n{tail(log)}")
         return True
 
+    def await_port(self, port: int) -> None:
+        """A log line does not show that a port is open: servers read their data and talk to their peers first."""
+        wait_for(lambda: self.check_alive() and listens(port), f"{self.name} to listen on port {port}")
+
     def pause(self):
         os.kill(self.process.pid, signal.SIGSTOP)
         # The signal is asynchronous: until all threads have stopped, one of them can still answer.
@@ -270,8 +279,8 @@ class Member(Daemon):
     """One member of any kind. With `tls` its client port asks for a certificate."""
 
     def __init__(self, binary, name, ports, peers, directory, flags, tls):
-        client_port, peer_port, self.health_port = ports
-        self.endpoint = f"127.0.0.1:{client_port}"
+        self.client_port, peer_port, self.health_port = ports
+        self.endpoint = f"127.0.0.1:{self.client_port}"
         self.client_url = f"{'https' if tls else 'http'}://{self.endpoint}"
         if tls:
             flags = [*flags, "--cert-file", tls.cert, "--key-file", tls.key, "--trusted-ca-file", tls.ca,
