@@ -25,7 +25,11 @@ constexpr uint64_t kAwaitDnsPollMs = 20;
 void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std::string>& lacking) {
   const std::string suffix = route.name.empty() ? "" : " of route " + route.name;
   if (!members.usable()) lacking.insert("a healthy member" + suffix);
-  if (!members.check_account()) lacking.insert("the members to accept --user" + suffix);
+  // A process that has reloaded a wrong password works on with its token, which a new one lacks.
+  const bool has_token = route.account && !route.account->token().empty();
+  if (!members.check_account() && !has_token) {
+    lacking.insert("the members to accept --user" + suffix);
+  }
   const auto mirrors = route.mirrors.list();
   for (const auto& mirror : *mirrors) {
     if (mirror->automatic() || mirror->serving(/*authenticated=*/true)) continue;

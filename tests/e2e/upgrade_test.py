@@ -105,6 +105,14 @@ class Upgrade(UpgradeCase):
         self.stop()
         self.assertIsNone(created(users, RECORD), "the old process must have resumed its services")
 
+    def test_a_wrong_password_that_the_old_process_has_reloaded_fails_the_upgrade(self):
+        users = self.users()
+        self.configure(users, upgrade_timeout="2s")
+        self.start()
+        self.configure(users, user="app:wrong", mirror=None, dns_addr=None, dns_zones=None, dns_public=None, mirror_dir=None)
+        self.assert_logs(self.first, "the members do not let the proxy sign in")
+        self.assert_upgrade_fails("accept --user")
+
     def test_dns_queries_are_left_to_the_old_process_until_the_takeover(self):
         self.configure(self.users(), services_ttl="60s")
         self.start()
