@@ -26,6 +26,7 @@ from tests.lib import cluster, seeds
 FLAGS = ["--bcrypt-cost=4", "--unsafe-no-fsync"]
 ANSWER_S = 10.0
 WAIT_S = 0.7  # for what has nothing to say
+CACHED_S = 1.0  # for which a mirror may answer serializable reads as before `auth enable` (docs/reference/security.md)
 # In this order: whatever root makes is there for the others.
 CALLERS = ("root", "admin", "writer", "reader", "guest", "stranger", "nobody")
 
@@ -262,6 +263,8 @@ def answers(protocol, member, endpoint, road):
     """{(caller, RPC, request): answer}, on a fresh cluster."""
     direct = Grpc(protocol, member)
     prepare(direct)
+    if endpoint != member:
+        time.sleep(CACHED_S)
     tokens = {}
     for caller in CALLERS[:-2]:
         tokens[caller] = direct("Auth.Authenticate", {"name": caller, "password": "pass"})["token"]
