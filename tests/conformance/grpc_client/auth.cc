@@ -178,8 +178,10 @@ void take_down(Session& session, Stub& auth) {
 void run_auth(Session& session) {
   auto auth = pb::Auth::NewStub(session.channel());
   prepare(session, *auth);
+  session.settle_with(token_of(session, *auth, "root", "password"));
   use(session, *auth);
   take_down(session, *auth);
+  session.settle_with("");
 }
 
 }  // namespace gatehouse::conformance

@@ -95,8 +95,10 @@ void Session::settle() {
     uint64_t lowest = UINT64_MAX, highest = 0;
     for (const auto& member : members_) {
       pb::StatusResponse status;
-      auto own = context();
-      if (!member->Status(own.get(), pb::StatusRequest(), &status).ok()) return false;
+      grpc::ClientContext own;
+      own.set_deadline(std::chrono::system_clock::now() + kCallTimeout);
+      if (!settle_token_.empty()) own.AddMetadata("token", settle_token_);
+      if (!member->Status(&own, pb::StatusRequest(), &status).ok()) return false;
       lowest = std::min(lowest, status.raftappliedindex());
       highest = std::max(highest, status.raftindex());
     }

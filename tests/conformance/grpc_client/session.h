@@ -49,7 +49,10 @@ class Session {
   void tell_revisions_apart() { revisions_apart_ = true; }
   bool revisions_apart() const { return revisions_apart_; }
 
+  // With several members, waits until all have applied the same entries.
   void settle();
+  // With authentication, settle() needs a token of its own, because the session's may be invalid.
+  void settle_with(std::string token) { settle_token_ = std::move(token); }
   bool has_several_members() const { return !members_.empty(); }
 
   // One unary call, recorded. `setup` may change the context, `response` of a failed call is left
@@ -79,6 +82,7 @@ class Session {
   std::shared_ptr<grpc::Channel> channel_;
   std::vector<std::unique_ptr<pb::Maintenance::Stub>> members_;
   std::vector<std::pair<std::string, std::string>> metadata_;
+  std::string settle_token_;
   bool revisions_apart_ = false;
 };
 
