@@ -25,7 +25,7 @@ constexpr uint64_t kAwaitDnsPollMs = 20;
 void add_lacking(const Shared& route, upstream::Upstream& members, std::set<std::string>& lacking) {
   const std::string suffix = route.name.empty() ? "" : " of route " + route.name;
   if (!members.usable()) lacking.insert("a healthy member" + suffix);
-  // A process that has reloaded a wrong password works on with its token, which a new one lacks.
+  // A process that has reloaded a wrong password keeps using its token. A new process has none.
   const bool has_token = route.account && !route.account->token().empty();
   if (!members.check_account() && !has_token) {
     lacking.insert("the members to accept --user" + suffix);
