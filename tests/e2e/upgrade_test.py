@@ -122,8 +122,7 @@ class Upgrade(UpgradeCase):
         successor = int(wait_for(lambda: re.search(r" as process (\d+)", self.first.log()), "the new process")[1])
         # The loop that accepts this connection has then sent everything that the new process needs to open its listeners.
         request(connection_to(self.port), "/livez")
-        os.kill(self.pid, signal.SIGSTOP)
-        self.addCleanup(self.first.process.send_signal, signal.SIGCONT)
+        self.first.pause()
         gate.touch()
         wait_for(lambda: self.first.log().count("listening for metrics requests") == 2, "the new process's last listener")
 
@@ -134,7 +133,7 @@ class Upgrade(UpgradeCase):
         tcp.sendall(len(query).to_bytes(2) + query)
         self.assertEqual(select.select([tcp, udp], [], [], 0.5)[0], [], "the new process answered before it took over")
         os.kill(successor, signal.SIGKILL)
-        os.kill(self.pid, signal.SIGCONT)
+        self.first.resume()
         for answer in (udp.recv(512), tcp.recv(512)[2:]):
             self.assertEndsWith(answer, socket.inet_aton("127.0.0.1"))
 
