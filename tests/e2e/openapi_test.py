@@ -15,7 +15,7 @@ from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import b64, request
 
 TOOLS = ("openapi-spec-validator==0.9.0", "openapi-python-client==0.29.1", "schemathesis==4.32.5")
-GENERATOR = "openapi-generator-cli==7.26.0"
+GENERATOR = "openapi-generator-cli==7.29.0"
 TYPESCRIPT = "typescript@5.9.3"
 LEASE = str(2**63 - 25)  # a double cannot hold it
 ROOT_LOGIN = {"authorization": f"Basic {b64('root:secret')}"}
