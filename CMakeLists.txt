@@ -8,10 +8,10 @@ if(CMAKE_CROSSCOMPILING)
 endif()
 if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
   message(FATAL_ERROR "${CMAKE_CXX_COMPILER} is version ${CMAKE_CXX_COMPILER_VERSION}, but GCC ${oldest_GNU} or Clang "
-                      "${oldest_Clang} is needed. See docs/install.md#compiler.")
+                      "${oldest_Clang} is needed. cmake/install-toolchain installs one; see docs/install.md#compiler.")
 endif()
 
-set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_STANDARD 26)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and ccache cannot cache a scanned source
@@ -22,7 +22,7 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME tools)
 
 set(GATEHOUSE_SANITIZE "" CACHE STRING "Sanitizers for everything built here, as -fsanitize= takes them")
 option(GATEHOUSE_FUZZ "Build the libFuzzer targets (clang only)" OFF)
-option(GATEHOUSE_UNITY "Compile up to 30 sources of a directory as one: for whole builds" OFF)
+option(GATEHOUSE_UNITY "Compile several directories as one unit (cmake/Units.cmake): for whole builds" OFF)
 set(GATEHOUSE_COLD_FLAGS -Os CACHE STRING "Compiler options for the libraries in which requests spend next to no time")
 set(GATEHOUSE_TLS mbedtls CACHE STRING "TLS engine of the servers: mbedtls or openssl")
 set_property(CACHE GATEHOUSE_TLS PROPERTY STRINGS mbedtls openssl)

@@ -29,38 +29,26 @@ if(EXISTS ${linker_directory}/ld.gold AND NOT CMAKE_CROSSCOMPILING)
   set(GATEHOUSE_TEST_LINKER -fuse-ld=gold)
 endif()
 
-# gatehouse_uses_protobuf(variable LIBRARY...): whether these libraries, or their public dependencies, have generated messages.
-function(gatehouse_uses_protobuf variable)
-  set(${variable} OFF PARENT_SCOPE)
-  foreach(library ${ARGN})
-    get_property(exposes GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_${library})
-    if(exposes OR library MATCHES "^proto_")
-      set(${variable} ON PARENT_SCOPE)
-    endif()
-  endforeach()
-endfunction()
-
-# gatehouse_precompile(target kind LIBRARY...): uses the precompiled header that suits a target with these dependencies.
+# gatehouse_precompile(target kind): uses the precompiled header that suits a target.
 # `kind` is "library" (optimized), "compact" (the same with GATEHOUSE_COMPACT), "gtest" or "grpc" (both -O0). The first two may
 # end in "_cold", for GATEHOUSE_COLD_FLAGS: GCC rejects a header that was precompiled for another kind of optimization.
 #
 # The headers are named in angle brackets, because CMake would otherwise write absolute paths, and ccache could not serve
 # another clone. Of our own headers, only those belong here whose change would rebuild nearly everything anyway.
 function(gatehouse_precompile target kind)
-  if(NOT GATEHOUSE_PCH OR NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # Too few units are both cold and compiled with exceptions to pay for a header of their own.
+  if(NOT GATEHOUSE_PCH OR NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR kind STREQUAL "library_cold")
     return()
   endif()
   set(shared pch_${kind})
-  set(headers algorithm array atomic charconv chrono condition_variable cstring deque functional list map memory
+  set(headers cmake/without_std_format.h
+              algorithm array atomic charconv chrono condition_variable cstring deque filesystem functional list map memory
               mutex optional random set shared_mutex span sstream string string_view thread unordered_map utility variant vector
               common/base/mutex.h common/base/result.h common/base/unique_function.h)
-  set(generated)
-  gatehouse_uses_protobuf(protobuf ${ARGN})
   if(kind STREQUAL "grpc")
     list(APPEND headers grpcpp/grpcpp.h proto/rpc.grpc.pb.h)
     set(generated proto_etcd_grpc)
-  elseif(protobuf)
-    string(APPEND shared _protobuf)
+  else()
     list(APPEND headers proto/rpc.pb.h proto/raft.pb.h)
     set(generated proto_internal)
   endif()
@@ -89,5 +77,6 @@ function(gatehouse_precompile target kind)
   endif()
   target_precompile_headers(${target} REUSE_FROM ${shared})
   # A target whose flags do not match parses the headers as usual.
+  target_link_libraries(${target} PRIVATE $<COMPILE_ONLY:${generated}>)
   target_compile_options(${target} PRIVATE -fpch-preprocess -Wno-error=invalid-pch)
 endfunction()

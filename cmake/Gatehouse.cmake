@@ -3,6 +3,7 @@
 include(CodeSize)
 include(CompileTime)
 include(Hardening)
+include(Units)
 
 # A request makes some hundred calls of libc, nghttp2 and the allocator: without a stub in between, 1 to 3 % less CPU.
 add_compile_options($<$<CONFIG:Release>:-fno-plt>)
@@ -38,94 +39,83 @@ target_compile_options(gatehouse_warnings INTERFACE
   # GCC takes the sources that a unit includes for headers, where a type of an unnamed namespace would be a mistake.
   $<$<AND:$<BOOL:${GATEHOUSE_UNITY}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 
-# gatehouse_units(variable name SOURCE...): what a target compiles. With GATEHOUSE_UNITY up to 30 sources are one
-# unit, because most of the compiler's time goes to templates that all of them instantiate. (CMake's own unity
-# builds write absolute paths, which keeps a compiler cache from serving a second clone.)
-function(gatehouse_units variable name)
-  set(sources ${ARGN})
-  if(NOT GATEHOUSE_UNITY)
-    set(${variable} ${sources} PARENT_SCOPE)
-    return()
-  endif()
-  set(others ${sources})
-  list(FILTER sources INCLUDE REGEX "^[a-z].*\\.cc$")
-  list(FILTER others EXCLUDE REGEX "^[a-z].*\\.cc$")
-  list(LENGTH sources count)
-  math(EXPR units "(${count} + 29) / 30")
-  if(units GREATER 0)
-    math(EXPR size "(${count} + ${units} - 1) / ${units}")
-  endif()
-  file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
-  set(units)
-  set(text "")
-  set(index 0)
-  foreach(source ${sources})
-    string(APPEND text "#include \"${directory}/${source}\"\n")
-    math(EXPR index "${index} + 1")
-    math(EXPR left "${index} % ${size}")
-    if(left EQUAL 0 OR index EQUAL count)
-      set(unit ${CMAKE_CURRENT_BINARY_DIR}/units/${name}_${index}.cc)
-      file(CONFIGURE OUTPUT ${unit} CONTENT "${text}" @ONLY)
-      list(APPEND units ${unit})
-      set(text "")
-    endif()
-  endforeach()
-  set(${variable} ${units} ${others} PARENT_SCOPE)
-endfunction()
-
 # gatehouse_library(name [COLD] [EXCEPTIONS] SOURCES ... CATCHING_SOURCES ... DEPS ... PRIVATE_DEPS ...)
-# One static library for one directory. DEPS are visible in its headers, PRIVATE_DEPS only in its sources.
+# One static library for one directory, or a part of the one that Units.cmake names.
+# DEPS are visible in its headers, PRIVATE_DEPS only in its sources.
 # COLD: reads, writes and watches spend next to no time in its code, so it is optimized for size. It must still be optimized,
 # because the linker may take this library's copy of an inline function for the whole program.
 # EXCEPTIONS, CATCHING_SOURCES: all sources, or these, handle another library's exceptions. See CodeSize.cmake.
 function(gatehouse_library name)
   cmake_parse_arguments(arg "COLD;EXCEPTIONS" "" "SOURCES;CATCHING_SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
-  gatehouse_units(units ${name} ${arg_SOURCES})
-  add_library(${name} STATIC ${units} ${arg_CATCHING_SOURCES})
-  set_target_properties(${name} PROPERTIES GATEHOUSE_SOURCES "${arg_SOURCES}")
-  target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
-  target_link_libraries(${name} PUBLIC ${arg_DEPS}
-    PRIVATE ${arg_PRIVATE_DEPS} $<BUILD_INTERFACE:gatehouse_warnings>)
-  gatehouse_uses_protobuf(exposes ${arg_DEPS})
-  set_property(GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_${name} ${exposes})
   set(kind library)
+  set(options)
   file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
   if(GATEHOUSE_COMPACT AND NOT arg_EXCEPTIONS AND NOT directory MATCHES "^tests")
     set(kind compact)
-    target_compile_options(${name} PRIVATE ${GATEHOUSE_COMPACT})
-    set_source_files_properties(${arg_CATCHING_SOURCES} PROPERTIES COMPILE_OPTIONS -fexceptions SKIP_PRECOMPILE_HEADERS ON)
+    list(APPEND options ${GATEHOUSE_COMPACT})
   endif()
   if(arg_COLD AND GATEHOUSE_COLD_FLAGS)
     string(APPEND kind _cold)
-    target_compile_options(${name} PRIVATE ${GATEHOUSE_COLD_FLAGS})
+    list(APPEND options ${GATEHOUSE_COLD_FLAGS})
   endif()
-  gatehouse_precompile(${name} ${kind} ${arg_DEPS} ${arg_PRIVATE_DEPS})
+
+  gatehouse_target_of(target ${name})
+  if(NOT TARGET ${target})
+    add_library(${target} STATIC)
+    # Merged libraries may depend on each other in a circle.
+    set_target_properties(${target} PROPERTIES GATEHOUSE_KIND ${kind} LINK_INTERFACE_MULTIPLICITY 3)
+    target_include_directories(${target} PUBLIC ${CMAKE_SOURCE_DIR})
+    target_link_libraries(${target} PRIVATE gatehouse_warnings)
+    target_compile_options(${target} PRIVATE ${options})
+    gatehouse_precompile(${target} ${kind})
+  endif()
+  get_target_property(expected ${target} GATEHOUSE_KIND)
+  if(NOT kind STREQUAL expected)
+    message(FATAL_ERROR "${name} needs other compiler options than the rest of ${target}. Move it in cmake/Units.cmake.")
+  endif()
+  if(NOT target STREQUAL name)
+    add_library(${name} INTERFACE)
+    target_link_libraries(${name} INTERFACE ${target})
+  endif()
+  target_link_libraries(${name} INTERFACE ${arg_DEPS})
+  target_link_libraries(${target} PRIVATE ${arg_DEPS} ${arg_PRIVATE_DEPS})
+
+  if(kind MATCHES "^compact" AND arg_CATCHING_SOURCES)
+    list(TRANSFORM arg_CATCHING_SOURCES PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+    set_source_files_properties(${arg_CATCHING_SOURCES} TARGET_DIRECTORY ${target}
+      PROPERTIES COMPILE_OPTIONS -fexceptions SKIP_PRECOMPILE_HEADERS ON)
+  endif()
+  gatehouse_compile(${target} ${arg_SOURCES} ${arg_CATCHING_SOURCES})
 endfunction()
 
 # For every program that is installed: the compiler's runtime is newer than that of the hosts.
 set(GATEHOUSE_OWN_RUNTIME $<$<CONFIG:Release>:-static-libstdc++> $<$<CONFIG:Release>:-static-libgcc>)
 
 # gatehouse_program(name SOURCES ... DEPS ... COMPONENT ...): a binary in build/<preset>/bin, installed by the package of
-# that component.
+# that component. Its sources are the object library NAME-main, which other variants of the program link too.
 function(gatehouse_program name)
   cmake_parse_arguments(arg "" "COMPONENT" "SOURCES;DEPS" ${ARGN})
   if(NOT arg_COMPONENT)
     set(arg_COMPONENT ${CMAKE_INSTALL_DEFAULT_COMPONENT_NAME})
   endif()
-  gatehouse_units(units ${name} ${arg_SOURCES})
-  add_executable(${name} ${units})
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
-  target_link_libraries(${name} PRIVATE ${arg_DEPS} gatehouse_warnings)
+  add_library(${name}-main OBJECT ${arg_SOURCES})
+  target_include_directories(${name}-main PRIVATE ${CMAKE_SOURCE_DIR})
+  target_link_libraries(${name}-main PRIVATE ${arg_DEPS} gatehouse_warnings)
+  # A unit also has code that only other programs use.
+  target_link_options(${name}-main INTERFACE LINKER:--gc-sections)
+  add_executable(${name})
+  target_link_libraries(${name} PRIVATE ${name}-main ${arg_DEPS})
   target_link_options(${name} PRIVATE ${GATEHOUSE_OWN_RUNTIME})
   install(TARGETS ${name} RUNTIME COMPONENT ${arg_COMPONENT})
   set_property(GLOBAL APPEND PROPERTY GATEHOUSE_PROGRAMS ${name})
 endfunction()
 
-# gatehouse_test(name SOURCES ... DEPS ... LABELS ...): a GoogleTest binary, each case a CTest test.
-# FILTER, as for --gtest_filter, selects the cases that apply to this binary. PROPERTIES are set on each CTest test.
-# The target unit-tests builds all these binaries, and `ctest -L ^unit` runs them.
+# gatehouse_test(name SOURCES ... DEPS ... LABELS ...): a suite of GoogleTest cases, each of which is the CTest test NAME/CASE.
+# The suite is a program of that name, or a part of the one that Units.cmake names.
+# FILTER, as for --gtest_filter, selects the cases that apply to this suite. PROPERTIES are set on each CTest test.
+# The target unit-tests builds all these programs, and `ctest -L ^unit` runs them.
 function(gatehouse_test name)
-  cmake_parse_arguments(arg "" "TIMEOUT;FILTER" "SOURCES;DEPS;LABELS;PROPERTIES" ${ARGN})
+  cmake_parse_arguments(arg "" "TIMEOUT;FILTER" "SOURCES;DEPS;DEFINITIONS;LABELS;PROPERTIES" ${ARGN})
   if(GATEHOUSE_FUZZ)
     return()
   endif()
@@ -135,37 +125,47 @@ function(gatehouse_test name)
   if(NOT arg_TIMEOUT)
     set(arg_TIMEOUT 120)
   endif()
-  gatehouse_units(units ${name} ${arg_SOURCES})
-  add_executable(${name} ${units})
-  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
-  target_link_libraries(${name} PRIVATE ${arg_DEPS} common_sim GTest::gmock GTest::gtest_main gatehouse_warnings)
-  # Optimising GoogleTest's macros doubles the compiler's time, for code that runs once. What is tested stays optimised.
-  target_compile_options(${name} PRIVATE -O0)
-  target_link_options(${name} PRIVATE ${GATEHOUSE_TEST_LINKER})
-  if(CMAKE_CROSSCOMPILING)  # the emulator has only Debian's libraries
-    target_link_options(${name} PRIVATE ${GATEHOUSE_OWN_RUNTIME})
-  endif()
-  gatehouse_precompile(${name} gtest ${arg_DEPS})
-  string(JOIN - label unit ${arg_LABELS})  # gtest_discover_tests cannot pass a list
-  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 TEST_PREFIX "${name}/" TEST_FILTER "${arg_FILTER}"
-    PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${label}" ${arg_PROPERTIES})
   if(NOT TARGET unit-tests)
     add_custom_target(unit-tests)
   endif()
-  add_dependencies(unit-tests ${name})
+  gatehouse_target_of(program ${name})
+  if(NOT TARGET ${program})
+    add_executable(${program})
+    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+    target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR})
+    target_link_libraries(${program} PRIVATE common_sim test_main gatehouse_warnings)
+    # Optimizing GoogleTest's macros doubles the compiler's time, for code that runs once. What is tested stays optimized.
+    target_compile_options(${program} PRIVATE -O0)
+    target_link_options(${program} PRIVATE ${GATEHOUSE_TEST_LINKER})
+    if(CMAKE_CROSSCOMPILING)  # the emulator has only Debian's libraries
+      target_link_options(${program} PRIVATE ${GATEHOUSE_OWN_RUNTIME})
+    endif()
+    gatehouse_precompile(${program} gtest)
+    add_dependencies(unit-tests ${program})
+  endif()
+  gatehouse_compile(${program} ${arg_SOURCES})
+  target_link_libraries(${program} PRIVATE ${arg_DEPS})
+  target_compile_definitions(${program} PRIVATE ${arg_DEFINITIONS})
+
+  file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  list(FILTER arg_SOURCES INCLUDE REGEX "\\.cc$")
+  list(TRANSFORM arg_SOURCES PREPEND --source=${directory}/ OUTPUT_VARIABLE selection)
+  # The command that runs this suite alone.
+  set_property(GLOBAL PROPERTY GATEHOUSE_COMMAND_OF_${name} $<TARGET_FILE:${program}> ${selection})
+  string(JOIN - label unit ${arg_LABELS})  # gtest_discover_tests cannot pass a list
+  gtest_discover_tests(${program} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60 DISCOVERY_EXTRA_ARGS ${selection}
+    TEST_PREFIX "${name}/" TEST_FILTER "${arg_FILTER}" PROPERTIES TIMEOUT ${arg_TIMEOUT} LABELS "${label}" ${arg_PROPERTIES})
 endfunction()
 
 # gatehouse_fuzz(name SOURCES ... DEPS ... CORPUS dir SECONDS n OPTIONS ...): a libFuzzer target, run by CTest in the
 # fuzz preset. Seeds live in CORPUS and are read, never written; what a run finds goes to the build directory.
-# Other presets cannot link it. They declare it so that lint/clang finds its compile commands.
+# Other presets cannot link it. They declare it so that lint/tidy finds its compile commands.
 function(gatehouse_fuzz name)
   cmake_parse_arguments(arg "" "CORPUS;SECONDS" "SOURCES;DEPS;OPTIONS" ${ARGN})
   if(NOT arg_SECONDS)
     set(arg_SECONDS 15)
   endif()
-  gatehouse_units(units ${name} ${arg_SOURCES})
-  add_executable(${name} ${units})
+  add_executable(${name} ${arg_SOURCES})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${arg_DEPS} common_sim gatehouse_warnings)
   target_link_options(${name} PRIVATE -fsanitize=fuzzer)

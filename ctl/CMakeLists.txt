@@ -23,20 +23,16 @@ gatehouse_library(ctl COLD
           cert/commands.cc cert/directory.cc cert/x509.cc client/join_probe.cc commands/service_cluster.cc
           commands/service_guard.cc commands/service_remote.cc commands/service_support.cc offline/own_log.cc doctor/services.cc doctor/trust.cc
           commands/single_members.cc
+          client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc offline/backup_keys.cc transfer/bursts.cc
+          transfer/capacity.cc transfer/change_index.cc
+          transfer/changes.cc transfer/cluster_changes.cc transfer/cluster_keys.cc transfer/entry_sorter.cc transfer/export.cc
+          transfer/guarded_run.cc transfer/import.cc transfer/json_records.cc transfer/key_file.cc transfer/planner.cc
+          transfer/text_input.cc transfer/value_text.cc
   CATCHING_SOURCES offline/migrate_directory.cc
   DEPS common_base common_tls etcd_client etcd_usage_report proto_etcd
   PRIVATE_DEPS common_archive_format common_codec common_env common_httpio common_log common_loop common_net common_rpc etcd_transcode
-               etcd_services etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc member_options
-               member_replica member_schema member_snap member_url_lookup member_wal PkgConfig::openssl rapidjson Threads::Threads)
-# changes, export, import and rollback are compiled as a unit of their own.
-set(transfer client/key_cursor.cc commands/rollback.cc offline/backup_changes.cc offline/backup_keys.cc transfer/bursts.cc
-             transfer/capacity.cc transfer/change_index.cc
-             transfer/changes.cc transfer/cluster_changes.cc transfer/cluster_keys.cc transfer/entry_sorter.cc transfer/export.cc
-             transfer/guarded_run.cc transfer/import.cc transfer/json_records.cc transfer/key_file.cc transfer/planner.cc
-             transfer/text_input.cc transfer/value_text.cc)
-gatehouse_units(transfer_units ctl_transfer ${transfer})
-target_sources(ctl PRIVATE ${transfer_units})
-set_property(TARGET ctl APPEND PROPERTY GATEHOUSE_SOURCES ${transfer})
+               etcd_services etcd_ui etcd_v2keys_layout etcd member_apply member_backend member_backup member_membership member_mvcc
+               member_options member_replica member_schema member_snap member_url_lookup member_wal PkgConfig::openssl rapidjson Threads::Threads)
 
 gatehouse_program(gatehousectl SOURCES main.cc DEPS common_env ctl COMPONENT tools)
 
@@ -48,7 +44,7 @@ if(NOT GATEHOUSE_SANITIZE AND NOT GATEHOUSE_FUZZ)
   if(PROTOBUF_ARCHIVE AND Protobuf_VERSION VERSION_LESS 4)
     set_target_properties(gatehousectl PROPERTIES GATEHOUSE_PROTOBUF ${PROTOBUF_ARCHIVE})
   endif()
-  target_link_options(gatehousectl PRIVATE "LINKER:--gc-sections,--no-as-needed,-lcrypto,-lc,-lssl,--as-needed")
+  target_link_options(gatehousectl PRIVATE "LINKER:--no-as-needed,-lcrypto,-lc,-lssl,--as-needed")
 endif()
 
 # The completion scripts and manual pages come out of the program itself.

@@ -77,7 +77,7 @@ endforeach()
 # proto_usage: Gatehouse's own services, #include "proto/usage.pb.h" and "proto/autopilot_service.pb.h".
 set(extensions ${generated_root}/proto/usage.pb.cc ${generated_root}/proto/autopilot_service.pb.cc)
 list(REMOVE_ITEM internal ${extensions})
-add_library(proto_usage STATIC ${extensions})
+generated_library(proto_usage usage.cc ${extensions})
 target_link_libraries(proto_usage PUBLIC proto_etcd)
 
 generated_library(proto_internal internal.cc ${internal})

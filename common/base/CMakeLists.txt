@@ -7,10 +7,11 @@ set(commit_source ${CMAKE_CURRENT_BINARY_DIR}/git_commit.cc)
 add_custom_target(git-commit
   COMMAND ${CMAKE_COMMAND} -DROOT=${CMAKE_SOURCE_DIR} -DOUTPUT=${commit_source} -P ${CMAKE_CURRENT_SOURCE_DIR}/WriteCommit.cmake
   BYPRODUCTS ${commit_source} COMMENT "Checking the commit" VERBATIM)
-target_sources(common_base PRIVATE ${commit_source})
+gatehouse_target_of(target common_base)
+target_sources(${target} PRIVATE ${commit_source})
 
 # In a header: a definition would be one of every compiler command.
 file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/build_version.h CONTENT
 "#define GATEHOUSE_VERSION \"${PROJECT_VERSION}\"
 " @ONLY)
-target_include_directories(common_base PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

@@ -5,7 +5,7 @@ gatehouse_library(common_codec
   PRIVATE_DEPS mbedtls PkgConfig::nettle protobuf::libprotobuf rapidjson ZLIB::ZLIB)
 
 # Separate, so that the proxy does not need zstd.
-gatehouse_library(common_archive_format
+gatehouse_library(common_archive_format COLD
   SOURCES archive_format.cc
   DEPS common_codec
   PRIVATE_DEPS PkgConfig::zstd)

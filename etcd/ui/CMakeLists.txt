@@ -9,7 +9,10 @@ add_custom_command(OUTPUT ${page_source}
   COMMAND ${CMAKE_COMMAND} -DOUT=${page_source} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake -- ${page_parts}
   DEPENDS ${page_paths} embed.cmake
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} VERBATIM)
+add_custom_target(page-source DEPENDS ${page_source})
 
-gatehouse_library(etcd_ui COLD SOURCES member_urls.cc members.cc page.cc ${page_source} DEPS common_web etcd
+gatehouse_library(etcd_ui COLD SOURCES member_urls.cc members.cc page.cc DEPS common_web etcd
   PRIVATE_DEPS common_codec proto_etcd)
-target_include_directories(etcd_ui PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+gatehouse_target_of(target etcd_ui)
+add_dependencies(${target} page-source)
+target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

@@ -14,4 +14,3 @@ add_subdirectory(writer)
 
 add_library(member_backup INTERFACE)
 target_link_libraries(member_backup INTERFACE member_backup_reader member_backup_targets member_backup_writer)
-set_property(GLOBAL PROPERTY GATEHOUSE_EXPOSES_PROTOBUF_member_backup TRUE)

@@ -5,7 +5,7 @@
 
 namespace gatehouse::member {
 
-std::string go_version() { return "none (C++23, " + std::string(compiler()) + ")"; }
+std::string go_version() { return "none (C++26, " + std::string(compiler()) + ")"; }
 
 std::string version_text() {
   std::string text = "etcd Version: ";

@@ -13,12 +13,12 @@ inline constexpr std::string_view kEtcdVersion = "3.7.1";
 //
 //   etcd Version: 3.7.1
 //   Git SHA: 5d69230aa
-//   Go Version: none (C++23, g++ 16.2.0)
+//   Go Version: none (C++26, g++ 16.2.0)
 //   Go OS/Arch: linux/amd64
 //   Gatehouse Version: X.Y.Z
 std::string version_text();
 
-// What stands where etcd names its Go: "none (C++23, g++ 16.2.0)".
+// What stands where etcd names its Go: "none (C++26, g++ 16.2.0)".
 std::string go_version();
 
 }  // namespace gatehouse::member

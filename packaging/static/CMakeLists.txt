@@ -1,18 +1,12 @@
 # The programs of the archive and the image, in bin/static: the libraries of the ordinary build, linked again into static
 # position-independent executables with the OpenSSL engine. The target `static-programs` builds them.
 
-# sources_of(variable target): the target's sources, with absolute paths.
-function(sources_of variable target)
-  get_target_property(sources ${target} SOURCES)
-  get_target_property(directory ${target} SOURCE_DIR)
-  list(TRANSFORM sources PREPEND ${directory}/ REGEX "^[^/]")
-  set(${variable} ${sources} PARENT_SCOPE)
-endfunction()
-
 # Debian has no static spdlog or fmt, so common/log, their only user, is compiled again with their header-only variants.
 # The linker takes these objects first and then needs nothing from libcommon_log.a.
-sources_of(log_sources common_log)
-add_library(static_support OBJECT EXCLUDE_FROM_ALL no_host_modules.cc ${log_sources})
+get_target_property(log_sources common_log GATEHOUSE_SOURCES)
+set(log_unit ${CMAKE_CURRENT_BINARY_DIR}/common_log.cc)
+gatehouse_write_unit(${log_unit} ${log_sources})
+add_library(static_support OBJECT EXCLUDE_FROM_ALL no_host_modules.cc ${log_unit})
 target_compile_definitions(static_support PRIVATE FMT_HEADER_ONLY)
 target_compile_options(static_support PRIVATE ${GATEHOUSE_COLD_FLAGS} -ffunction-sections -fdata-sections)
 target_link_libraries(static_support PRIVATE common_base spdlog::spdlog_header_only PkgConfig::openssl)
@@ -28,9 +22,8 @@ endif()
 
 add_custom_target(static-programs)
 foreach(program gatehouse-member gatehouse-proxy gatehousectl)
-  sources_of(sources ${program})
   get_target_property(libraries ${program} LINK_LIBRARIES)
-  add_executable(${program}-static EXCLUDE_FROM_ALL ${sources} $<TARGET_OBJECTS:static_support>)
+  add_executable(${program}-static EXCLUDE_FROM_ALL $<TARGET_OBJECTS:static_support>)
   target_link_libraries(${program}-static PRIVATE ${libraries} $<TARGET_NAME_IF_EXISTS:static_prometheus>)
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     target_link_options(${program}-static PRIVATE LINKER:-z,pack-relative-relocs)  # 0.9 MB smaller

@@ -1,3 +1,7 @@
+add_library(test_main STATIC main.cc)
+target_link_libraries(test_main PUBLIC GTest::gmock PRIVATE gatehouse_warnings)
+target_compile_options(test_main PRIVATE -O0)
+
 add_subdirectory(base)
 add_subdirectory(codec)
 add_subdirectory(env)

@@ -8,7 +8,8 @@ endif()
 # These clients wait for servers: optimising them would only cost the compiler's time.
 add_compile_options(-O0)
 
-gatehouse_units(units conformance-grpc-client
+add_executable(conformance-grpc-client)
+gatehouse_compile(conformance-grpc-client
   grpc_client/auth.cc
   grpc_client/cluster_maintenance.cc
   grpc_client/compaction_rules.cc
@@ -26,7 +27,6 @@ gatehouse_units(units conformance-grpc-client
   grpc_client/txn_rules.cc
   grpc_client/watch.cc
   grpc_client/watch_rules.cc)
-add_executable(conformance-grpc-client ${units})
 set_target_properties(conformance-grpc-client PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 target_include_directories(conformance-grpc-client PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(conformance-grpc-client PRIVATE proto_etcd_grpc crypto gatehouse_warnings)

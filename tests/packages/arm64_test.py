@@ -15,7 +15,8 @@ from tests.lib import certificates, cluster
 from tests.packages import containers
 from tests.packages.chroot import run
 
-UNIT_TESTS = ("test_common_codec", "test_member_wal", "test_member_backend")
+# Programs of cmake/Units.cmake, and the directory whose cases run.
+UNIT_TESTS = {"tests_common_base": "common/codec", "tests_member": "member/wal", "tests_member_store": "member/backend"}
 QEMU = "qemu-aarch64"
 BUILD = """source cmake/dependencies.sh; source cmake/build.sh; cmake/arm64-sysroot
            build_preset arm64 --again -DGATEHOUSE_TESTS=ON -- "$@" """
@@ -47,9 +48,10 @@ class Arm64(unittest.TestCase):
                    *words)
 
     def test_units(self):
-        for name in UNIT_TESTS:
+        for name, directory in UNIT_TESTS.items():
             with self.subTest(name):
-                output = run(QEMU, "-L", cluster.ROOT / "build/sysroot-arm64", self.build / "tests" / name)
+                sources = [f"--source=tests/{directory}/{file.name}" for file in (cluster.ROOT / "tests" / directory).glob("*_test.cc")]
+                output = run(QEMU, "-L", cluster.ROOT / "build/sysroot-arm64", self.build / "tests" / name, *sources)
                 self.assertRegex(output, r"PASSED  \] [1-9]")
                 print(name, cluster.tail(output, 2))
 

@@ -26,8 +26,8 @@ add_executable(gatehouse-sim main.cc)
 target_include_directories(gatehouse-sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(gatehouse-sim PRIVATE sim_life sim_seams sim_system server_allocator gatehouse_warnings)
 
-# The same with planted bugs. Edited copies of some sources come first in the include path. Their libraries are compiled
-# again as a whole, because the other sources of a library may have inlined the original code.
+# The same with planted bugs. Edited copies of some sources come first in the include path. Their units are compiled
+# again as a whole, because the other sources of a unit may have inlined the original code.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(bugs ${CMAKE_CURRENT_SOURCE_DIR}/bugs.txt)
 set(plant ${CMAKE_CURRENT_SOURCE_DIR}/plant.py)
@@ -52,16 +52,18 @@ list(REMOVE_ITEM obsolete ${copies})
 if(obsolete)
   file(REMOVE ${obsolete})
 endif()
+set(libraries)
+foreach(name member_autopilot_policy member_backup_writer member_bootstrap member_history member_mvcc member_peers member_raft
+             member_replica member_transport member_wal proxy_feed proxy_host_records proxy_catalog proxy_mirror proxy_upstream)
+  gatehouse_target_of(library ${name})
+  list(APPEND libraries ${library})
+endforeach()
+list(REMOVE_DUPLICATES libraries)
 set(planted_units)
-foreach(library member_autopilot_policy member_backup_writer member_bootstrap member_history member_mvcc member_peers member_raft
-                member_replica member_transport member_wal proxy_feed proxy_host_records proxy_catalog proxy_mirror proxy_upstream)
+foreach(library ${libraries})
   get_target_property(sources ${library} GATEHOUSE_SOURCES)
-  get_target_property(directory ${library} SOURCE_DIR)
-  file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${directory})
-  list(TRANSFORM sources REPLACE ".+" "#include \"${directory}/\\0\"\n")
-  string(JOIN "" text ${sources})
   set(unit ${CMAKE_CURRENT_BINARY_DIR}/planted_${library}.cc)
-  file(CONFIGURE OUTPUT ${unit} CONTENT "${text}" @ONLY)
+  gatehouse_write_unit(${unit} ${sources})
   set_source_files_properties(${unit} PROPERTIES OBJECT_DEPENDS "${copies}")
   list(APPEND planted_units ${unit})
 endforeach()

@@ -1,4 +1,4 @@
-# The unit tests in which threads share data, under the thread sanitizer: each program is one test.
+# The unit tests in which threads share data, under the thread sanitizer: each suite is one test.
 
 if(NOT GATEHOUSE_SANITIZE STREQUAL "thread")
   return()
@@ -7,11 +7,13 @@ endif()
 add_custom_target(tests-with-threads)
 
 function(with_threads cases)
-  add_dependencies(tests-with-threads ${ARGN})
-  foreach(program ${ARGN})
+  foreach(suite ${ARGN})
+    gatehouse_target_of(program ${suite})
+    add_dependencies(tests-with-threads ${program})
+    get_property(command GLOBAL PROPERTY GATEHOUSE_COMMAND_OF_${suite})
     # Without random addresses: GCC 12's runtime ends at once where the kernel has more than 28 bits of them.
-    add_test(NAME tsan/${program} COMMAND setarch -R $<TARGET_FILE:${program}> --gtest_brief=1 --gtest_filter=${cases})
-    set_tests_properties(tsan/${program} PROPERTIES TIMEOUT 300 LABELS tsan FAIL_REGULAR_EXPRESSION " 0 tests from")
+    add_test(NAME tsan/${suite} COMMAND setarch -R ${command} --gtest_brief=1 --gtest_filter=${cases})
+    set_tests_properties(tsan/${suite} PROPERTIES TIMEOUT 300 LABELS tsan FAIL_REGULAR_EXPRESSION " 0 tests from")
   endforeach()
 endfunction()
 

@@ -5,10 +5,8 @@ gatehouse_library(port_fuzzing COLD
 target_link_options(port_fuzzing INTERFACE
   LINKER:--wrap=_ZNK9gatehouse4etcd9HttpRoute7matchesESt17basic_string_viewIcSt11char_traitsIcEE)
 
-gatehouse_test(test_port_corpus SOURCES corpus_test.cc DEPS sim_seams port_fuzzing TIMEOUT 300)
-if(TARGET test_port_corpus)
-  target_compile_definitions(test_port_corpus PRIVATE CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/corpus")
-endif()
+gatehouse_test(test_port_corpus SOURCES corpus_test.cc DEPS sim_seams port_fuzzing TIMEOUT 300
+  DEFINITIONS CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/corpus")
 
 foreach(program member proxy)
   # libFuzzer's own time limit would read the simulated clock.

@@ -5,7 +5,8 @@ gatehouse_test(test_member_mvcc
   TIMEOUT 300)
 
 if(NOT GATEHOUSE_FUZZ)
-  add_test(NAME test_member_mvcc/damage-soak COMMAND test_member_mvcc --gtest_filter=Integrity.*)
+  get_property(suite GLOBAL PROPERTY GATEHOUSE_COMMAND_OF_test_member_mvcc)
+  add_test(NAME test_member_mvcc/damage-soak COMMAND ${suite} --gtest_filter=Integrity.*)
   set_tests_properties(test_member_mvcc/damage-soak PROPERTIES TIMEOUT 1200 ENVIRONMENT GATEHOUSE_DAMAGE_SEEDS=10000)
   add_executable(mvcc_bench mvcc_bench.cc)
   target_link_libraries(mvcc_bench PRIVATE member_mvcc gatehouse_warnings)
