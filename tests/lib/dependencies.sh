@@ -5,7 +5,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../../cmake/dependencies.sh"
 # require_declared "COMMAND": fails if a stage of tests/run calls this prerequisite without having declared it.
 require_declared() {
   [[ ! -v GATEHOUSE_STAGE_NEEDS || :$GATEHOUSE_STAGE_NEEDS: == *:"$1":* ]] && return 0
-  say "This stage does not list '$1' in its needs. Move the test, or edit tests/runner/stages.py."
+  say "This stage does not list '$1' in its needs. Move the test in tests/table.toml."
   return 1
 }
 
@@ -15,7 +15,7 @@ test_packages=(
 )
 # Not every release of Debian has these. Tests that need a missing one are skipped.
 optional_test_packages=(python3-etcd3)
-lint_packages=(clang-22 clang-format-14 clang-tidy-22 shellcheck)
+lint_packages=(clang-22 clang-format-22 clang-tidy-22 shellcheck)
 fuzz_packages=(clang-22 libclang-rt-22-dev llvm-22)  # llvm-22 puts names in the stack traces
 browser_packages=(chromium)
 network_packages=(nftables)

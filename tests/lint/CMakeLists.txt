@@ -6,12 +6,12 @@ endif()
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-foreach(what format tidy clang python javascript shell includes)
+foreach(what format tidy analyzer python javascript shell includes)
   add_test(NAME lint/${what}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${what} --build ${CMAKE_BINARY_DIR})
   set_tests_properties(lint/${what} PROPERTIES TIMEOUT 1800 LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
-# With an empty cache, beside other tests.
-set_tests_properties(lint/tidy lint/clang PROPERTIES TIMEOUT 3000)
+# With an empty cache. Each of them uses all cores.
+set_tests_properties(lint/tidy lint/analyzer PROPERTIES TIMEOUT 3000 RUN_SERIAL ON)
 
 gatehouse_script_tests(lint)

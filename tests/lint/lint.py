@@ -2,14 +2,14 @@
 """Checks every line that is newer than the latest release. Scripts written since the linters were introduced are checked whole.
 
     lint.py format       C++, by clang-format
-    lint.py tidy         C++, by clang-tidy
-    lint.py clang        all of the product and the fuzz targets, by clang -fsyntax-only
+    lint.py tidy         C++, by clang-tidy. Clang's own warnings, such as -Wthread-safety, count on old lines too
+    lint.py analyzer     all of the product, by Clang's static analyzer
     lint.py python       Python, by ruff and mypy
     lint.py javascript   JavaScript, by ESLint
     lint.py shell        shell scripts, by shellcheck
     lint.py includes     the direction of includes between directories, in the whole tree
 
-GATEHOUSE_LINT_DIRECTORIES (colon-separated) limits tidy and clang to the units that read a file in one of these directories.
+GATEHOUSE_LINT_DIRECTORIES (colon-separated) limits tidy and analyzer to the units that read a file in one of these directories.
 """
 
 import argparse
@@ -32,9 +32,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The lines of the latest release have passed. This baseline moves only with a release.
 RELEASE = (ROOT / "tests/lib/latest_release").read_text(encoding="utf-8").strip()
 BEFORE_LINTERS = "ea38c88"  # 0.1.0; its files are not required to pass as a whole
-CLANG = 22  # the oldest supported version, which also builds the fuzz targets
-CLANG_FORMAT = 14  # other versions lay out code differently
-CLANG_TIDY = 22  # skips the system headers, which took older versions three quarters of their time
+CLANG = 22  # other versions lay out code differently, and have other checks
 SKIPPED = 77
 SOURCES = ("*.cc", "*.h")
 # What each directory may include. The first entry that a path begins with applies.
@@ -48,6 +46,8 @@ LAYERS = {
     "ctl/offline/": ("ctl/", "member/", "etcd/", "common/", "proto/"),
     "ctl/": ("ctl/", "etcd/", "common/", "proto/"),
 }
+TOPS = {layer.partition("/")[0] for layer in LAYERS}
+ANALYZER_CHECKS = "-*,clang-analyzer-*"
 
 
 class NotHereError(Exception):
@@ -74,12 +74,12 @@ def check_history(commit: str) -> None:
 
 
 def format_lines() -> int:
-    command = [tool("clang-format-diff", CLANG_FORMAT), "-p1", "-style=file", "-binary", tool("clang-format", CLANG_FORMAT)]
+    command = [tool("clang-format-diff", CLANG), "-p1", "-style=file", "-binary", tool("clang-format", CLANG)]
     diff = git("diff", "-U0", "-M", "-l0", RELEASE, "--", *SOURCES)
     done = subprocess.run(command, input=diff, capture_output=True, text=True, cwd=ROOT, check=True)
     print(done.stdout)
     if done.stdout:
-        print(f"To fix this, run: git diff -U0 {RELEASE} -- '*.cc' '*.h' | clang-format-diff-{CLANG_FORMAT} -p1 -i")
+        print(f"To fix this, run: git diff -U0 {RELEASE} -- '*.cc' '*.h' | clang-format-diff-{CLANG} -p1 -i")
     return 1 if done.stdout else 0
 
 
@@ -110,15 +110,23 @@ def new_lines(since: str, patterns: Sequence[str] = SOURCES) -> dict[str, list[l
     return lines
 
 
-def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, set[str]]:
+def is_product(names: list[str]) -> bool:
+    return all(name.partition("/")[0] in TOPS for name in names)
+
+
+def is_fuzz_target(name: str) -> bool:
+    return name.endswith("_fuzz.cc") or name.startswith("tests/fuzz/")
+
+
+def sources_by_unit(build: pathlib.Path) -> dict[pathlib.Path, list[str]]:
     """What is compiled, and the sources that each has: one, or those that it includes."""
     found = {}
     for unit in json.loads((build / "compile_commands.json").read_text()):
         path = pathlib.Path(unit["directory"], unit["file"])
         if path.parent.name == "units":
-            found[path] = set(re.findall(r'"(.*)"', path.read_text()))
+            found[path] = re.findall(r'"(.*)"', path.read_text())
         elif path.is_relative_to(ROOT) and not path.is_relative_to(build):
-            found[path] = {str(path.relative_to(ROOT))}
+            found[path] = [str(path.relative_to(ROOT))]
     return found
 
 
@@ -141,7 +149,7 @@ def files_by_unit(database: pathlib.Path, entries: list[dict[str, str]]) -> dict
     """Writes the database, and returns every file that a unit reads. Omits the units that cannot be preprocessed."""
     database.parent.mkdir(exist_ok=True)
     database.write_text(json.dumps(entries))
-    done = subprocess.run([tool("clang-scan-deps", CLANG_TIDY), f"--compilation-database={database}"],
+    done = subprocess.run([tool("clang-scan-deps", CLANG), f"--compilation-database={database}"],
                           capture_output=True, text=True, check=False)
     found: dict[pathlib.Path, set[pathlib.Path]] = {}
     resolve = functools.cache(lambda word: pathlib.Path(word.replace("\\", "")).resolve())
@@ -151,11 +159,11 @@ def files_by_unit(database: pathlib.Path, entries: list[dict[str, str]]) -> dict
     return found
 
 
-def units_to_check(names: set[str], sources: dict[pathlib.Path, set[str]],
+def units_to_check(names: set[str], sources: dict[pathlib.Path, list[str]],
                    files: dict[pathlib.Path, set[pathlib.Path]]) -> list[pathlib.Path]:
     """A header is checked with the source beside it, or else with the smallest unit that includes it."""
     wanted = {re.sub(r"\.h$", ".cc", name) for name in names}
-    chosen = [unit for unit in sources if sources[unit] & wanted]
+    chosen = [unit for unit in sources if wanted.intersection(sources[unit])]
     for path in sorted(ROOT / name for name in names):
         readers = [unit for unit in sources if path in files.get(unit, ())]
         if readers and set(readers).isdisjoint(chosen):
@@ -198,10 +206,10 @@ def run_checks(program: str, checks: list[Check]) -> int:
 
 
 def tidy(build: pathlib.Path) -> int:
-    """Sources that one unit has together are looked at together."""
-    program = tool("clang-tidy", CLANG_TIDY)
+    """Checks the units that have new lines. Of the product and the fuzz targets, also those that read a changed file."""
+    program = tool("clang-tidy", CLANG)
     lines = new_lines(RELEASE)
-    sources, commands = sources_by_unit(build), clang_commands(build, "-Wno-error -D__clang_analyzer__")
+    sources, commands = sources_by_unit(build), clang_commands(build, "-Werror -Wthread-safety -D__clang_analyzer__")
     database = build / "tidy/compile_commands.json"
     files = files_by_unit(database, [entry for unit in sources for entry in commands[unit]])
 
@@ -209,35 +217,69 @@ def tidy(build: pathlib.Path) -> int:
         # The filter is part of the cache key, so it names only the files that this unit reads.
         only = json.dumps([{"name": name, "lines": spans} for name, spans in lines.items()
                            if unit not in files or ROOT / name in files[unit]] or [{"name": "no new lines"}], separators=(",", ":"))
+        # With -Werror, Clang's own warnings bypass the filter.
         arguments = ["-p", str(database.parent), "--quiet", f"--line-filter={only}", "--warnings-as-errors=*", str(unit)]
         return Check(arguments, files.get(unit, set()), [each["command"] for each in commands[unit]])
-    return run_checks(program, list(map(check, units_to_check(set(lines), sources, files))))
+
+    changed = {ROOT / name for name in git("diff", "--name-only", "-z", RELEASE).split("\0")}
+    affected = [unit for unit, names in sources.items()
+                if (is_product(names) or any(map(is_fuzz_target, names))) and (unit not in files or files[unit] & changed)]
+    return run_checks(program, list(map(check, dict.fromkeys([*affected, *units_to_check(set(lines), sources, files)]))))
 
 
-def clang(build: pathlib.Path) -> int:
-    """Checks the product, the fuzz targets and the test libraries that they link. Generates no code."""
-    program = tool("clang++", CLANG)
-    inputs = subprocess.check_output(["ninja", "-C", build, "-t", "inputs", "fuzz-targets"], text=True)
-    fuzzed = {build / name for name in shlex.split(inputs)}
-    commands = clang_commands(build, "-fsyntax-only -Wthread-safety")
-    entries = {unit: commands[unit][0] for unit, names in sources_by_unit(build).items()
-               if unit.suffix == ".cc" and (unit in fuzzed or not any(name.startswith("tests/") for name in names))}
-    files = files_by_unit(build / "clang/compile_commands.json", list(entries.values()))
-    return run_checks(program, [Check(shlex.split(entry["command"])[1:], files.get(unit, set()))
-                                for unit, entry in entries.items()])
+def analyzer(build: pathlib.Path) -> int:
+    """Follows the paths through every function of the product."""
+    program, directory = tool("clang-tidy", CLANG), build / "analyzer"
+    commands, entries = clang_commands(build, "-Wno-error -D__clang_analyzer__"), {}
+    directory.mkdir(exist_ok=True)
+    for unit, names in sources_by_unit(build).items():
+        if is_product(names):
+            # The analyzer ignores the functions of included sources, unless the main file has this word in its name.
+            main_file = directory / f"UnifiedSource-{os.path.relpath(unit, ROOT).replace('/', '-')}"
+            main_file.write_text("".join(f'#include "{name}"\n' for name in names))
+            entry = commands[unit][0]
+            entries[main_file] = entry | {"file": str(main_file), "command": entry["command"].replace(str(unit), str(main_file))}
+    files = files_by_unit(directory / "compile_commands.json", list(entries.values()))
+    arguments = ["-p", str(directory), "--quiet", f"--checks={ANALYZER_CHECKS}", "--warnings-as-errors=*"]
+    return run_checks(program, [Check([*arguments, str(main_file)], files.get(main_file, set()), [entry["command"]])
+                                for main_file, entry in entries.items()])
+
+
+def libraries_in_reach() -> dict[str, set[str]]:
+    """For each directory of the product that has a CMakeLists.txt: those whose libraries it links, also indirectly."""
+    texts = {file.parent.relative_to(ROOT).as_posix(): re.sub(r"#.*|add_subdirectory\(.*", "", file.read_text(encoding="utf-8"))
+             for top in TOPS for file in (ROOT / top).rglob("CMakeLists.txt")}
+    homes = {name: directory for directory, text in texts.items() for name in re.findall(r"(?:add|gatehouse)_library\((\w+)", text)}
+    reach = {directory: {directory} | {homes[word] for word in re.split(r"[\s()]+", text) if word in homes}
+             for directory, text in texts.items()}
+    for middle in reach:
+        for reached in reach.values():
+            if middle in reached:
+                reached |= reach[middle]
+    return reach
 
 
 def wrong_includes() -> list[str]:
-    tops = {layer.partition("/")[0] for layer in LAYERS}
+    """A whole build merges directories, so its linker would not notice a library that is used but not declared."""
+    reach = libraries_in_reach()
+
+    def home(name: str) -> str | None:
+        return next((str(path) for path in pathlib.PurePath(name).parents if str(path) in reach), None)
+
+    def needs_linking(name: str, header: str) -> bool:
+        return name.endswith(".cc") and (ROOT / header).with_suffix(".cc").exists()
+
     problems = []
-    for file in sorted(file for top in tops for kind in SOURCES for file in (ROOT / top).rglob(kind)):
+    for file in sorted(file for top in TOPS for kind in SOURCES for file in (ROOT / top).rglob(kind)):
         name = file.relative_to(ROOT).as_posix()
         layer = next(layer for layer in LAYERS if name.startswith(layer))
         for header in re.findall(r'^\s*#\s*include\s*[<"]([^>"]+)', file.read_text(encoding="utf-8"), re.MULTILINE):
-            if header.partition("/")[0] in (*tops, "proto", "tests", "..") and not header.startswith(LAYERS[layer]):
+            if header.partition("/")[0] in (*TOPS, "proto", "tests", "..") and not header.startswith(LAYERS[layer]):
                 problems.append(f"{name} includes {header}, but {layer} may only include {', '.join(LAYERS[layer])}")
             elif header.startswith("proxy/host/") and not re.fullmatch(r"proxy/([^/]+|(host|options)/.*)", name):
                 problems.append(f"{name} includes {header}, but only the wiring and the options may include proxy/host/")
+            elif needs_linking(name, header) and (user := home(name)) and (used := home(header)) and used not in reach[user]:
+                problems.append(f"{name} includes {header}, but {user}/CMakeLists.txt names no library of {used}")
     return problems
 
 
@@ -272,7 +314,7 @@ def python() -> int:
     if not (tools / "bin/ruff").exists():
         stage = tools.with_name(f"lint-{os.getpid()}")
         done = subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--target", stage,
-                               "ruff==0.17.8", "mypy==2.5.0"], capture_output=True, text=True, check=False)
+                               "ruff==0.17.9", "mypy==2.5.0"], capture_output=True, text=True, check=False)
         if done.returncode != 0:
             shutil.rmtree(stage, ignore_errors=True)
             raise NotHereError(f"ruff and mypy cannot be installed: {done.stderr.strip()[-200:]}")
@@ -320,7 +362,7 @@ def shell() -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=("format", "tidy", "clang", "python", "javascript", "shell", "includes"))
+    parser.add_argument("what", choices=("format", "tidy", "analyzer", "python", "javascript", "shell", "includes"))
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release", help="where compile_commands.json is")
     options = parser.parse_args()
     if options.what == "includes":
@@ -328,8 +370,8 @@ def main() -> int:
         print(*problems, sep="\n")
         return 1 if problems else 0
     try:
-        if options.what == "clang":
-            return clang(options.build.resolve())
+        if options.what == "analyzer":
+            return analyzer(options.build.resolve())
         check_history(BEFORE_LINTERS)
         if options.what == "tidy":
             return tidy(options.build.resolve())

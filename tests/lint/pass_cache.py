@@ -1,4 +1,4 @@
-"""Remembers the units that passed clang-tidy or clang, by the content of everything that the result depends on.
+"""Remembers the units that passed clang-tidy, by the content of everything that the result depends on.
 
 Like ccache's directory, the cache is shared by all work trees and may be deleted at any time.
 """

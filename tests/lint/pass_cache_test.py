@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cached pass of clang-tidy or clang is reused only while nothing that it depends on has changed."""
+"""A cached pass of clang-tidy is reused only while nothing that it depends on has changed."""
 
 import contextlib
 import io
@@ -7,7 +7,6 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -20,24 +19,9 @@ import lint
 CHECKED, CACHED, FAILED = (0, "1 checked, 0 cached"), (0, "0 checked, 1 cached"), (1, "1 checked, 0 cached")
 SOURCE = '#include "types.h"\nResult half(int number) { return number / 2; }\n'
 CONFIGURATION = "HeaderFilterRegex: '.*'\nChecks: -*,bugprone-integer-division"
-PROJECT = {
-    "CMakeLists.txt": """
-        cmake_minimum_required(VERSION 4.4)
-        project(sample CXX)
-        set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-        add_compile_options(-Werror)
-        add_library(product member/state.cc)
-        add_library(host tests/host.cc)
-        add_executable(unit tests/unit.cc)
-        add_executable(fuzz EXCLUDE_FROM_ALL tests/fuzz.cc)
-        target_link_libraries(fuzz host)
-        add_custom_target(fuzz-targets DEPENDS fuzz)""",
-    "member/state.cc": "", "proxy/parser.h": "int parse();\n", "tests/host.cc": "", "tests/unit.cc": "#error not checked\n",
-    "tests/fuzz.cc": '#include "../proxy/parser.h"\nint fuzz() { return parse(); }\n',
-}
 
 
-@unittest.skipUnless(shutil.which(f"clang-tidy-{lint.CLANG_TIDY}"), "clang-tidy is not installed")
+@unittest.skipUnless(shutil.which(f"clang-tidy-{lint.CLANG}"), "clang-tidy is not installed")
 class Cache(unittest.TestCase):
     def setUp(self):
         self.scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
@@ -99,41 +83,6 @@ class Cache(unittest.TestCase):
         self.commit()
         self.write("types.h", '#include "result.inc"\ninline double third(int number) { return number / 3; }\n')
         self.assertEqual(self.tidy(), FAILED)
-
-
-@unittest.skipUnless(shutil.which(f"clang++-{lint.CLANG}") and shutil.which(f"clang-tidy-{lint.CLANG_TIDY}"),
-                     "clang is not installed")
-class Syntax(unittest.TestCase):
-    def setUp(self):
-        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
-        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=str(root / "cache")))
-        self.enterContext(mock.patch.object(lint, "ROOT", root))
-        for name, text in PROJECT.items():
-            (root / name).parent.mkdir(exist_ok=True)
-            (root / name).write_text(text)
-        subprocess.run(["cmake", "-G", "Ninja", "-B", "build"], cwd=root, capture_output=True, check=True)
-        self.assertEqual(self.clang(), (0, "Units: 3 checked, 0 cached\n"))
-
-    def clang(self):
-        with contextlib.redirect_stdout(io.StringIO()) as output:
-            return lint.clang(lint.ROOT / "build"), output.getvalue()
-
-    def assert_fails(self, name, text, error):
-        (lint.ROOT / name).write_text(text)
-        code, output = self.clang()
-        self.assertEqual(code, 1)
-        self.assertRegex(output, rf"(?s){error}.*1 checked, 2 cached")
-
-    def test_a_changed_header_breaks_a_fuzz_target(self):
-        self.assert_fails("proxy/parser.h", "int parse(int limit);\n", "fuzz.cc.*no matching function")
-
-    def test_an_unguarded_access(self):
-        self.assert_fails("member/state.cc", 'struct [[clang::capability("mutex")]] Mutex {} mutex;\n'
-                          "int count __attribute__((guarded_by(mutex)));\nint get() { return count; }\n", "requires holding")
-
-    def test_a_limit_to_directories_keeps_the_units_that_include_them(self):
-        with mock.patch.dict(os.environ, GATEHOUSE_LINT_DIRECTORIES="proxy"):
-            self.assertEqual(self.clang(), (0, "Units: 0 checked, 1 cached\n"))
 
 
 if __name__ == "__main__":

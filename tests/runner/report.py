@@ -11,7 +11,7 @@ REMEDIES = {
     r"ESLint": "install Node.js 26 with npm, and allow access to an npm registry",
     r"shellcheck": "install shellcheck",
     r"\b[Gg]o\b": "install Go 1.27 or later and put it on PATH; it needs access to a module proxy",
-    r"clang": "install clang-22, clang-format-14 and clang-tidy-22 (Debian 12 has them)",
+    r"clang": "install clang-22, clang-format-22 and clang-tidy-22 (Debian 12 has them)",
     r"Git|git\b": "run the tests in a full Git clone",
     r"\broot\b|namespace|process spaces|ptrace": "run the tests as root",
     r"etcd3": "install python3-etcd3",
