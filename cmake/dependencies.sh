@@ -1,5 +1,6 @@
 # Shell functions that get packages from Debian's archive. Sourced by the build and packaging scripts.
 #
+#   require_toolchain                  fails unless the compiler and CMake are new enough
 #   install_dependencies GROUP...      installs the packages in the arrays GROUP_packages
 #   unpack_package PACKAGE DIRECTORY [RELEASE]
 #                                      a package's files under DIRECTORY, nothing installed; needs no root
@@ -22,6 +23,29 @@ arm64_packages=(binutils-aarch64-linux-gnu qemu-user)
 optional_packages=()  # skipped if this release of Debian does not have them
 
 say() { printf '%s\n' "$*" >&2; }
+
+# require_version PROGRAM VERSION OLDEST: VERSION is empty if the program is missing.
+require_version() {
+  [[ -n $2 && $(printf '%s\n' "$2" "$3" | sort -V | head -n 1) == "$3" ]] && return 0
+  say "The build needs $1 $3 or later, but found ${2:-none}."
+  return 1
+}
+
+require_toolchain() {
+  local project=$root/CMakeLists.txt compiler macros name=GCC id=GNU macro=__GNUC__ status=0
+  read -ra compiler <<<"${CXX:-c++}"
+  macros=$("${compiler[@]}" -dM -E -x c++ /dev/null 2>/dev/null) || true
+  if [[ $macros == *__clang_major__* ]]; then name=Clang id=Clang macro=__clang_major__; fi
+  require_version "$name" "$(sed -n "s/^#define $macro //p" <<<"$macros")" \
+    "$(sed -n "s/^set(oldest_$id \(.*\))/\1/p" "$project")" || status=1
+  require_version CMake "$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p')" \
+    "$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))/\1/p' "$project")" || status=1
+  if ((status != 0)); then
+    say "Nothing was installed. To get the compiler and CMake from conda-forge, install micromamba, and run:"
+    say "  cmake/install-toolchain ~/toolchain && export PATH=~/toolchain/bin:\$PATH"
+  fi
+  return "$status"
+}
 
 # The packages whose code ends up in a statically linked program, except llhttp.
 library_packages() { printf '%s\n' "${build_packages[@]}" | grep -e '-dev$' && printf '%s\n' libstdc++6 libgmp-dev; }

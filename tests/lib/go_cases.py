@@ -1,7 +1,7 @@
 """Separates the cases of a script that need a program built with Go, such as etcd 3.7, from those that do not.
 
-tests/run starts a script that runner/stages.py lists in WITH_GO_CASES twice: without these cases in the default stage, and with
-only these in the integration stage. Started in any other way, a script runs all of its cases.
+tests/run starts such a script of the default stage twice: without these cases as NAME, and with only these as NAME-go in a later
+stage. Started in any other way, a script runs all of its cases.
 """
 
 import os

@@ -14,13 +14,18 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 @dataclasses.dataclass
 class Test:
-    """One CTest test, or one GoogleTest program with all its cases."""
+    """One CTest test, or one GoogleTest suite with all its cases."""
 
     name: str
     build: pathlib.Path
     directory: pathlib.Path  # in the build tree
     definition: str  # the CTest commands that register it, valid in any directory
-    is_gtest: bool = False
+    program: str = ""  # the target that has a GoogleTest suite
+    gtest_sources: tuple[str, ...] = ()
+
+    @property
+    def is_gtest(self) -> bool:
+        return bool(self.program)
 
     @property
     def suite(self) -> str:
@@ -35,12 +40,8 @@ class Test:
         return [pathlib.Path(path) for path in re.findall(r'"(/[^"]+\.py)"', self.definition)]
 
     def sources(self) -> list[str]:
-        """Its scripts, or the sources of a GoogleTest program, relative to the top of the tree."""
-        if not self.is_gtest:
-            return [os.path.relpath(script, ROOT) for script in self.scripts()]
-        units = "".join(unit.read_text(encoding="utf-8") for unit in self.directory.glob(f"units/{self.name}_[0-9]*.cc"))
-        # Units of an earlier configuration may name files that are gone.
-        return [name for name in re.findall(r'"(.*)"', units) if (ROOT / name).exists()]
+        """Its scripts, or the sources of a GoogleTest suite, relative to the top of the tree."""
+        return [*self.gtest_sources, *(os.path.relpath(script, ROOT) for script in self.scripts())]
 
     def renamed(self, suffix: str) -> Test:
         definition = re.sub(rf'(?m)^(\w+\("{re.escape(self.name)})', rf"\1{suffix}", self.definition)
@@ -71,8 +72,10 @@ def read(build: pathlib.Path, directory: pathlib.Path | None = None) -> list[Tes
     for line in file.read_text(encoding="utf-8").splitlines(keepends=True):
         if found := re.match(r'subdirs\("(.*)"\)', line):
             tests += read(build, directory / found[1])
-        elif found := re.match(r'include\(".*/([^/]+?)_[0-9a-f]{8}_include\.cmake"\)', line):
-            tests.append(Test(found[1], build, directory, line, is_gtest=True))
+        elif found := re.match(r'include\("(.*/([^/]+?)_[0-9a-f]{8})_include\.cmake"\)', line):
+            discovery = pathlib.Path(f"{found[1]}_discovery.cmake").read_text(encoding="utf-8")
+            (name,) = re.findall(r"TEST_PREFIX \[==\[(.*)/\]", discovery)
+            tests.append(Test(name, build, directory, line, found[2], tuple(re.findall(r"--source=([^]]+)", discovery))))
         elif found := re.match(r'add_test\("(.*?)" ', line):
             place = f'set_tests_properties("{found[1]}" PROPERTIES WORKING_DIRECTORY "{directory}")\n'
             tests.append(Test(found[1], build, directory, line + place))

@@ -1,7 +1,6 @@
 """Builds and runs the tests. Without arguments, runs the default stage. Unknown options are passed to CTest."""
 
 import argparse
-import contextlib
 import os
 import pathlib
 import re
@@ -10,7 +9,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable
 
 import catalog
 import programs
@@ -38,20 +37,6 @@ def outputs_of(build: pathlib.Path) -> dict[str, str]:
     return {path: rule for path, _, rule in pairs if rule != "phony" and not path.startswith("/")}
 
 
-def needs_compiling(units: list[Test]) -> bool:
-    plan = subprocess.check_output(["ninja", "-C", units[0].build, "-n", *(test.name for test in units)], text=True)
-    return "Building CXX object tests/" in plan
-
-
-@contextlib.contextmanager
-def compiling_when_idle(units: list[Test]) -> Iterator[None]:
-    """Errors are left for the next build to report."""
-    script = 'source tests/lib/dependencies.sh; source cmake/build.sh; exec chrt --idle 0 ninja -j "$(nproc)" "$@"'
-    with subprocess.Popen(["bash", "-c", script, "bash", "-C", units[0].build, *(test.name for test in units)], stdout=subprocess.DEVNULL):
-        yield
-        print("Waiting for the unit tests to compile", flush=True)
-
-
 class Runner:
     def __init__(self, options: argparse.Namespace, ctest_options: list[str]) -> None:
         self.options = options
@@ -70,7 +55,7 @@ class Runner:
     def select(self, name: str, preset: str, candidates: list[Test]) -> list[Test]:
         include, exclude = self.options.include, self.options.exclude
         tests = [part for test in candidates for part in stages.split_go_cases(test) if stages.stage_of(part, preset) == name]
-        if preset == "release" and not self.options.dynamic:
+        if preset == "release" and self.options.static:
             tests = [variant for test in tests for variant in programs.shipped(test)]
         return [test for test in tests
                 if (not include or test.matches(include)) and not (exclude and re.search(exclude, test.name))]
@@ -88,12 +73,13 @@ class Runner:
         self.build_and_run(preset, by_stage, began)
 
     def run_changed(self, files: list[str]) -> None:
-        began, registered = time.monotonic(), self.registered("release")
+        registered = self.registered("release")
         names = selection.Selector(registered).covering(files)
         covering = [selection.with_lint_scope(test, files) for test in registered if test.name in names]
-        if others := [test.name for test in covering if stages.stage_of(test, "release") not in stages.CI_STAGES]:
-            print(f"Related tests outside CI's stages, which you can run with -R: {' '.join(others)}")
-        self.build_and_run("release", {name: self.select(name, "release", covering) for name in stages.CI_STAGES}, began)
+        if others := [test.name for test in covering if stages.stage_of(test, "release") not in stages.CHANGED_STAGES]:
+            print(f"Related tests of slower stages, which you can run with -R: {' '.join(others)}")
+        for queue, preset in queues_of(stages.CHANGED_STAGES):
+            self.build_and_run(preset, {name: self.select(name, preset, covering) for name in queue}, time.monotonic())
 
     def build_and_run(self, preset: str, by_stage: dict[str, list[Test]], began: float) -> None:
         """Runs the tests of these stages as one queue, so that no core idles at the end of each."""
@@ -115,22 +101,12 @@ class Runner:
             return
         shell("install_dependencies", *queue.packages)
         self.fetch_prerequisites(queue)
-        directory = ROOT / "build/stages" / queue.summary / preset
-        units = [test for test in tests if test.is_gtest]
-        scripts = [test for test in tests if not test.is_gtest]
-        # The scripts of the default stage leave the cores idle for long enough to compile the unit tests.
-        overlaps = list(parts) == ["default"] and scripts and units and needs_compiling(units)
-        first = sorted({target for test in scripts for target in stages.targets_of(test, outputs)}) if overlaps else targets
-        if first:
-            shell("build_preset", preset, "--", *first)
-        built = time.monotonic()
-        if overlaps:
-            with compiling_when_idle(units):
-                seconds = self.run_ctest(directory, queue, scripts)
+        if "static-programs" in targets:
+            shell("unpack_prometheus_source")
+        if targets:
             shell("build_preset", preset, "--", *targets)
-            seconds |= self.run_ctest(directory.with_name(f"{preset}-units"), queue, units)
-        else:
-            seconds = self.run_ctest(directory, queue, tests)
+        built = time.monotonic()
+        seconds = self.run_ctest(ROOT / "build/stages" / queue.summary / preset, queue, tests)
         self.times.append(f"Preset {preset}: {built - began:.0f} s to fetch and build, {time.monotonic() - built:.0f} s to test")
         for name in parts:
             own = {test.name for test in by_stage[name]}
@@ -153,11 +129,8 @@ class Runner:
     def run_ctest(self, directory: pathlib.Path, stage: stages.Stage, tests: list[Test]) -> dict[str, float]:
         """Returns each test's duration."""
         directory.mkdir(parents=True, exist_ok=True)
-        # Scripts start first, so that the short unit tests fill the idle time at the end.
-        ordered = sorted(tests, key=lambda test: test.is_gtest)
-        costs = "".join(f'set_tests_properties("{test.name}" PROPERTIES COST 500)\n'
-                        for test in tests if re.fullmatch(stages.LONG, test.name))
-        (directory / "CTestTestfile.cmake").write_text("".join(test.definition for test in ordered) + costs, encoding="utf-8")
+        definitions = "".join(test.definition for test in sorted(tests, key=stages.start_order))
+        (directory / "CTestTestfile.cmake").write_text(definitions, encoding="utf-8")
         results = directory / "results.xml"
         results.unlink(missing_ok=True)
         jobs = self.options.jobs or int(len(os.sched_getaffinity(0)) * stage.jobs_per_core)
@@ -182,10 +155,11 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     parser.add_argument("--full", nargs="*", choices=list(STAGES), metavar="STAGE", help="run these stages, or all of them")
     parser.add_argument("--ci", action="store_true", help=f"run the stages {', '.join(stages.CI_STAGES)}; fail on any skip")
     parser.add_argument("--changed", nargs="*", type=os.path.abspath, metavar="PATH",
-                        help="run the tests of CI's release build that cover your changes, or these files and directories")
+                        help="run the tests that cover your changes, or these files and directories")
     parser.add_argument("--since", metavar="COMMIT", help="the base of --changed (default: the upstream branch, or else HEAD)")
-    parser.add_argument("--dynamic", action="store_true",
-                        help="test the dynamically linked programs of the quickstart instead of the archive's static ones")
+    parser.add_argument("--static", action=argparse.BooleanOptionalAction,
+                        help="test the archive's static programs instead of the quickstart's (default: with --ci, and with --full "
+                             "on Debian 12)")
     parser.add_argument("-R", dest="include", metavar="REGEX",
                         help="build and run only the matching tests, by default from every stage of the release build")
     parser.add_argument("-E", dest="exclude", metavar="REGEX", help="exclude the matching tests")
@@ -196,9 +170,8 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
         parser.error("--changed cannot be combined with --full or --ci")
     if options.since and options.changed != []:
         parser.error("--since needs --changed without paths")
-    if not (options.ci or options.dynamic or programs.can_link_statically()):
-        print("Testing the dynamically linked programs: the static ones are built on Debian 12.", flush=True)
-        options.dynamic = True
+    if options.static is None:
+        options.static = options.ci or (options.full is not None and programs.can_link_statically())
     if ctest_options and not ctest_options[0].startswith("-"):
         parser.error(f"unexpected argument {ctest_options[0]}; use --full STAGE or -R REGEX")
     for pattern in (options.include, options.exclude):
@@ -229,12 +202,12 @@ def chosen_stages(options: argparse.Namespace) -> list[str]:
     return [name for name, stage in STAGES.items() if "release" in stage.presets] if options.include else ["default"]
 
 
-def queues_of(names: list[str]) -> list[tuple[list[str], str]]:
-    """Stages and their preset. CI's stages of one preset share a queue; the others need more of the machine."""
+def queues_of(names: Iterable[str]) -> list[tuple[list[str], str]]:
+    """The stages of each queue, and its preset."""
     queues: dict[tuple[str, str], list[str]] = {}
     for name in names:
         for preset in STAGES[name].presets:
-            queues.setdefault(("" if name in stages.CI_STAGES else name, preset), []).append(name)
+            queues.setdefault(("" if name in stages.SHARING_A_QUEUE else name, preset), []).append(name)
     return [(members, preset) for (_, preset), members in queues.items()]
 
 

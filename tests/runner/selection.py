@@ -9,11 +9,12 @@ import subprocess
 from collections.abc import Iterable
 
 from catalog import ROOT, Test
-from coverage_map import ROWS
+from stages import CLANG_TIDY
+from table import ROWS
 
 ALWAYS = "runner/selection"
 BY_FILE_NAME = {
-    r".*\.(cc|h)|\.clang-.*": "lint/format lint/tidy lint/clang lint/includes messages",
+    r".*\.(cc|h)|\.clang-.*": "lint/format lint/tidy lint/includes messages",
     r".*\.py|ruff\.toml": "lint/python",
     r".*\.[cm]?js": "lint/javascript",
     r".*\.sh|[^.]*": "lint/shell",
@@ -87,16 +88,22 @@ class Selector:
         return {test for name in changed for test in self._covering(pathlib.PurePath(name))}
 
     def _covering(self, file: pathlib.PurePath) -> set[str]:
-        row = next(ROWS[str(path)] for path in (file, *file.parents) if str(path) in ROWS)
         checks = [names for pattern, names in BY_FILE_NAME.items() if re.fullmatch(pattern, file.name)]
-        listed = matching(" ".join([ALWAYS, row, *checks]), self.tests)
+        listed = matching(" ".join([ALWAYS, *checks]), self.tests) | self._listed_for(file)
         if file.suffix == ".md":  # some tests run the commands of a page
             return listed | {test.name for test in self.tests if any(file.name in text_of(name) for name in test.sources())}
         readers = {name for name, files in self.files.items() if str(file) in files}
         if file.parts[0] == "tests":
-            # A program without sources links the objects of another one in its suite.
+            # A suite without sources links the objects of another one in its suite.
             return listed | readers | {test.name for test in self._suite_of(file) if not readers or not self.files[test.name]}
         return listed | readers | self._unit_tests_of(file)
+
+    def _listed_for(self, file: pathlib.PurePath) -> set[str]:
+        """The tests that tests/table.toml lists for the nearest path. For tests/ itself, imports and includes decide."""
+        for path in map(str, (file, *file.parents)):
+            if (rows := [row for row in ROWS if path in row.covers]) or path == "tests":
+                return {test.name for test in self.tests if any(row.matches(test) for row in rows)}
+        return set()
 
     def _suite_of(self, file: pathlib.PurePath) -> list[Test]:
         """The tests that the nearest directory below tests/ registers."""
@@ -110,8 +117,8 @@ class Selector:
 
 
 def with_lint_scope(test: Test, changed: Iterable[str]) -> Test:
-    """Keeps clang and clang-tidy from checking the whole tree when their cache is empty."""
-    if test.name not in ("lint/tidy", "lint/clang"):
+    """Keeps clang-tidy from checking the whole tree when their cache is empty."""
+    if test.name not in CLANG_TIDY:
         return test
     directories = {os.path.dirname(name) for name in changed if name.endswith((".cc", ".h"))}
     return test.with_environment(GATEHOUSE_LINT_DIRECTORIES=":".join(sorted(directories)))

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""What `tests/run --changed` selects from the tests of the release build, and whether coverage_map.py is complete."""
+"""What `tests/run --changed` selects from the tests of the release build, and whether tests/table.toml is complete."""
 
 import argparse
 import contextlib
@@ -16,30 +16,36 @@ import main
 import selection
 import stages
 from catalog import ROOT
-from coverage_map import ROWS
+from table import ROWS, row_of
 
 TESTS = catalog.read(pathlib.Path(os.environ.get("GATEHOUSE_BUILD", ROOT / "build/release")))
-IN_CI = [test for test in TESTS if stages.stage_of(test, "release") in stages.CI_STAGES]
-PATTERNS = " ".join([selection.ALWAYS, *selection.BY_FILE_NAME.values(), *ROWS.values()])
-REMEDY = "update tests/runner/coverage_map.py"
+SELECTABLE = [test for test in TESTS if stages.stage_of(test, "release") in stages.CHANGED_STAGES]
+CHECKS = " ".join([selection.ALWAYS, *selection.BY_FILE_NAME.values()])
+COVERED = {path for row in ROWS for path in row.covers}
+REMEDY = "update tests/table.toml"
 
 
-class Map(unittest.TestCase):
-    def test_every_source_directory_has_a_row(self):
+class Table(unittest.TestCase):
+    def test_every_source_directory_is_covered(self):
         directories = {"/".join(file.parent.relative_to(ROOT).parts[:2])
                        for top in ROOT.glob("*/CMakeLists.txt") if top.parent.name not in ("tests", "packaging")
                        for file in top.parent.rglob("*.h")}
         self.assertIn("proxy/mirror", directories)
-        self.assertEqual([name for name in directories if not ROWS.get(name)], [], REMEDY)
+        self.assertEqual(directories - COVERED, set(), REMEDY)
 
-    def test_every_row_is_for_a_path_that_exists(self):
-        self.assertEqual([name for name in ROWS if not (ROOT / name).exists()], [], REMEDY)
+    def test_every_covered_path_exists(self):
+        self.assertEqual([name for name in COVERED if not (ROOT / name).exists()], [], REMEDY)
 
-    def test_every_pattern_matches_a_test_of_ci(self):
-        self.assertEqual([pattern for pattern in set(PATTERNS.split()) if not selection.matching(pattern, IN_CI)], [], REMEDY)
+    def test_every_row_of_the_release_build_has_a_test(self):
+        used = {row_of(part) for test in TESTS for part in stages.split_go_cases(test)}
+        self.assertEqual([row.pattern for row in ROWS if "release" in stages.STAGES[row.stage].presets and row not in used], [], REMEDY)
 
-    def test_every_test_of_ci_is_in_a_row(self):
-        self.assertEqual({test.name for test in IN_CI if not test.is_gtest} - selection.matching(PATTERNS, IN_CI), set(), REMEDY)
+    def test_every_check_by_file_name_exists(self):
+        self.assertEqual([name for name in CHECKS.split() if not selection.matching(name, SELECTABLE)], [])
+
+    def test_every_script_that_a_change_can_select_covers_something(self):
+        idle = {test.name for test in SELECTABLE if not test.is_gtest and not ((row := row_of(test)) and row.covers)}
+        self.assertEqual(idle - set(CHECKS.split()), set(), REMEDY)
 
 
 class Selection(unittest.TestCase):
@@ -51,7 +57,7 @@ class Selection(unittest.TestCase):
         self.assertEqual(names & {*chosen.split(), *omitted.split()}, set(chosen.split()))
 
     def test_a_source(self):
-        self.check("proxy/mirror/feed.cc", "test_proxy_mirror test_proxy_services e2e/mirror_truth sim/seeds lint/clang",
+        self.check("proxy/mirror/feed.cc", "test_proxy_mirror test_proxy_services e2e/mirror_truth sim/seeds lint/tidy",
                    "test_member_raft cluster/snapshot e2e/signals lint/python")
 
     def test_the_nearest_row_applies_even_to_a_deleted_file(self):
@@ -73,19 +79,20 @@ class Selection(unittest.TestCase):
         self.check("tests/member/raft/scripts/new.txt", "test_member_raft", "test_member_wal")
 
     def test_a_fuzz_target(self):
-        self.check("tests/fuzz/rpc/server_fuzz.cc", "lint/clang", "rpc_server_test readme")
+        self.check("tests/fuzz/rpc/server_fuzz.cc", "lint/tidy", "rpc_server_test readme")
 
     def test_a_page_selects_the_tests_that_run_it(self):
-        self.check("docs/tutorial.md", "pages e2e/tutorial", "e2e/setup lint/clang")
+        self.check("docs/tutorial.md", "pages e2e/tutorial", "e2e/setup lint/tidy")
 
-    def test_the_runner_joins_the_stages_of_ci_and_names_other_tests(self):
-        runner = main.Runner(argparse.Namespace(include=None, exclude=None, dynamic=False, list=True), [])
+    def test_the_runner_includes_the_regression_stage_and_names_slower_tests(self):
+        runner = main.Runner(argparse.Namespace(include=None, exclude=None, static=True, list=True), [])
         with mock.patch.object(runner, "registered", return_value=TESTS), contextlib.redirect_stdout(io.StringIO()) as output:
-            runner.run_changed(["tests/e2e/restore_test.py", "tests/e2e/tls_test.py", "tests/e2e/tracing_test.py"])
+            runner.run_changed(["tests/e2e/restore_test.py", "tests/e2e/tls_test.py", "tests/e2e/tracing_test.py",
+                                "tests/e2e/fleet_test.py"])
         lines = set(output.getvalue().splitlines())
-        self.assertLessEqual({"e2e/restore", "e2e/restore-go", "e2e/tls-mbedtls", f"Needs: {stages.ETCD_37}"}, lines)
+        self.assertLessEqual({"e2e/restore", "e2e/restore-go", "e2e/tls-mbedtls", "e2e/fleet", f"Needs: {stages.ETCD_37}"}, lines)
         self.assertEqual(lines & {"e2e/tracing", "e2e/dns"}, set())
-        self.assertRegex(output.getvalue(), "outside CI's stages.* e2e/tracing")
+        self.assertRegex(output.getvalue(), "slower stages.* e2e/tracing")
 
 
 class ChangedFiles(unittest.TestCase):

@@ -88,9 +88,9 @@ class Tools(unittest.TestCase):
             self.assertIn(f"got {expected}\n", output.replace(f"{self.root}/build/bin/", ""))
         self.assertIn("static-programs", stages.targets_of(tests[0], {"bin/static/gatehouse-member": "LINK"}))
 
-    def test_only_the_stages_of_ci_share_a_queue(self):
+    def test_the_linters_and_the_slow_stages_have_queues_of_their_own(self):
         self.assertEqual(main.queues_of([*stages.CI_STAGES, "extended", "sanitizers"]), [
-            (["default", "lint", "integration"], "release"), (["asan"], "asan-ubsan"), (["extended"], "release"),
+            (["lint"], "release"), (["default", "integration"], "release"), (["asan"], "asan-ubsan"), (["extended"], "release"),
             (["sanitizers"], "asan-ubsan"), (["sanitizers"], "tsan")])
 
     def test_cases_that_need_go_run_once_and_only_in_the_integration_stage(self):
@@ -154,6 +154,28 @@ class Tools(unittest.TestCase):
         for name in ("common/net/a.h", "ctl/cli/a.cc", "ctl/offline/a.cc", "member/a.cc", "proxy/a.cc"):
             self.write(name, '#include <sys/types.h>\n#include "member/wal/log.h"\n')
         self.assertEqual([line.split()[0] for line in lint.wrong_includes()], ["common/net/a.h", "ctl/cli/a.cc", "proxy/a.cc"])
+
+    def test_a_source_uses_only_the_libraries_that_its_directory_names(self):
+        for name, needed in {"raft": "", "wal": "member_raft", "snap": "member_wal"}.items():
+            self.write(f"member/{name}/CMakeLists.txt", f"gatehouse_library(member_{name} SOURCES a.cc DEPS {needed})\n")
+            self.write(f"member/{name}/a.cc", '#include "member/raft/a.h"\n#include "member/wal/a.h"\n')
+        self.assertEqual(lint.wrong_includes(), [
+            "member/raft/a.cc includes member/wal/a.h, but member/raft/CMakeLists.txt names no library of member/wal"])
+
+    def test_an_old_toolchain_is_reported_before_anything_is_installed(self):
+        for program, output in {"c++": "#define __GNUC__ 12", "cmake": "cmake version 3.25.1", "dpkg-query": "", "apt-get": ""}.items():
+            self.write(f"bin/{program}", f"#!/bin/sh\necho {program} >>{self.root}/calls\necho '{output}'\n")
+            (self.root / "bin" / program).chmod(0o755)
+        for script in ("examples/quickstart", "tests/run"):
+            done = self.command("env", "-i", f"PATH={self.root}/bin:/usr/bin:/bin", catalog.ROOT / script, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, r"(?s)GCC 16 or later, but found 12.*CMake 4.4 .*3.25.1.*cmake/install-toolchain")
+        self.assertEqual(set((self.root / "calls").read_text().split()), {"c++", "cmake"})
+
+    def test_the_default_stage_uses_the_programs_of_the_quickstart(self):
+        for words, static in {"": False, "--changed": False, "--ci": True, "--ci --no-static": False}.items():
+            with mock.patch("sys.argv", ["run", *words.split()]):
+                self.assertEqual(main.parse_arguments()[0].static, static)
 
     def test_moved_code_is_not_new(self):
         self.assertRaises(lint.NotHereError, lint.new_lines, "HEAD")
