@@ -21,10 +21,10 @@ namespace pb = etcdserverpb;
 using replica::V2Tree;
 
 // Puts the nodes that the cluster does not have yet, so that it can be run again.
-class Import {
+class V2Import {
  public:
   // `client` is null for a dry run.
-  Import(Client* client, const std::string& prefix) : client_(client), layout_(prefix) {
+  V2Import(Client* client, const std::string& prefix) : client_(client), layout_(prefix) {
     if (client != nullptr) grants_.emplace(*client, rpc::kLeaseGrant);
   }
 
@@ -138,7 +138,7 @@ Exit run_import_v2(Invocation& in) {
   env::DiskFileSystem files;
   const DataPaths paths = data_paths(in.flags.text("data-dir"), in.flags.text("wal-dir"));
   CTL_RETURN_IF_ERROR(load_v2_keys(files, paths, tree));
-  Import import(dry_run ? nullptr : &in.client(), prefix);
+  V2Import import(dry_run ? nullptr : &in.client(), prefix);
   {
     const Waiting waiting("importing");
     CTL_RETURN_IF_FAILED(import.add(tree.keys(), "/"));

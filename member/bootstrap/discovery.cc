@@ -21,7 +21,7 @@ namespace gatehouse::member {
 namespace {
 
 constexpr std::string_view kRegistry = "/_etcd/registry/";
-constexpr uint64_t kRetryMs = 1'000;
+constexpr uint64_t kDiscoveryRetryMs = 1'000;
 constexpr uint64_t kLookMs = 500;
 
 // Calls that block, to the cluster that knows.
@@ -166,7 +166,7 @@ class Discovery {
       if (answer.ok()) return *std::move(answer);
       LOG_WARN_LIMITED(logger_, "discovery service is not responding; retrying",
                        {"error", answer.status().message()});
-      service_.wait(kRetryMs);
+      service_.wait(kDiscoveryRetryMs);
     }
   }
 

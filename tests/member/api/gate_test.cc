@@ -33,7 +33,7 @@ class Echo final : public rpc::ServerHandler {
   rpc::ServerCall& call_;
 };
 
-struct Call {
+struct GatedCall {
   rpc::testing::FakeServerStream stream;
   std::unique_ptr<http::StreamHandler> handler;
 };
@@ -49,8 +49,8 @@ struct GateTest : ::testing::Test {
     add_gated(services, gate, server);
   }
 
-  std::unique_ptr<Call> start(const char* path, bool wants_leader = true) {
-    auto call = std::make_unique<Call>();
+  std::unique_ptr<GatedCall> start(const char* path, bool wants_leader = true) {
+    auto call = std::make_unique<GatedCall>();
     call->stream.head.path = path;
     if (wants_leader) call->stream.head.headers.add("hasleader", "true");
     call->handler = server.start(call->stream, sim);
