@@ -44,7 +44,7 @@ function(gatehouse_precompile target kind)
   set(headers cmake/without_std_format.h
               algorithm array atomic charconv chrono condition_variable cstring deque filesystem functional list map memory
               mutex optional random set shared_mutex span sstream string string_view thread unordered_map utility variant vector
-              common/base/mutex.h common/base/result.h common/base/unique_function.h)
+              fmt/core.h common/base/mutex.h common/base/result.h common/base/unique_function.h)
   if(kind STREQUAL "grpc")
     list(APPEND headers grpcpp/grpcpp.h proto/rpc.grpc.pb.h)
     set(generated proto_etcd_grpc)
@@ -62,7 +62,7 @@ function(gatehouse_precompile target kind)
     list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
     target_precompile_headers(${shared} PRIVATE ${headers})
     target_include_directories(${shared} PRIVATE ${CMAKE_SOURCE_DIR})
-    target_link_libraries(${shared} PRIVATE ${generated})
+    target_link_libraries(${shared} PRIVATE ${generated} fmt::fmt)
     if(kind MATCHES "^compact")
       target_compile_options(${shared} PRIVATE ${GATEHOUSE_COMPACT})
     elseif(NOT kind MATCHES "^library")

@@ -1,12 +1,12 @@
 # The programs of the archive and the image, in bin/static: the libraries of the ordinary build, linked again into static
 # position-independent executables with the OpenSSL engine. The target `static-programs` builds them.
 
-# Debian has no static spdlog or fmt, so common/log, their only user, is compiled again with their header-only variants.
+# Debian has no static spdlog or fmt, so common/log, the only user of spdlog, is compiled again with their header-only variants.
 # The linker takes these objects first and then needs nothing from libcommon_log.a.
 get_target_property(log_sources common_log GATEHOUSE_SOURCES)
 set(log_unit ${CMAKE_CURRENT_BINARY_DIR}/common_log.cc)
 gatehouse_write_unit(${log_unit} ${log_sources})
-add_library(static_support OBJECT EXCLUDE_FROM_ALL no_host_modules.cc ${log_unit})
+add_library(static_support OBJECT EXCLUDE_FROM_ALL fmt_functions.cc no_host_modules.cc ${log_unit})
 target_compile_definitions(static_support PRIVATE FMT_HEADER_ONLY)
 target_compile_options(static_support PRIVATE ${GATEHOUSE_COLD_FLAGS} -ffunction-sections -fdata-sections)
 target_link_libraries(static_support PRIVATE common_base spdlog::spdlog_header_only PkgConfig::openssl)
