@@ -100,7 +100,9 @@ function(gatehouse_program name)
   endif()
   add_library(${name}-main OBJECT ${arg_SOURCES})
   target_include_directories(${name}-main PRIVATE ${CMAKE_SOURCE_DIR})
-  target_link_libraries(${name}-main PRIVATE ${arg_DEPS} gatehouse_warnings)
+  set(libraries ${arg_DEPS})
+  list(REMOVE_ITEM libraries server_allocator)  # it adds a source to each target that names it
+  target_link_libraries(${name}-main PRIVATE ${libraries} gatehouse_warnings)
   # A unit also has code that only other programs use.
   target_link_options(${name}-main INTERFACE LINKER:--gc-sections)
   add_executable(${name})
