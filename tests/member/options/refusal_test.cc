@@ -50,7 +50,7 @@ TEST(Refusals, TheVersionIsFiveLinesOfWhichFourAreEtcds) {
     EXPECT_FALSE(exit.to_stderr);
     EXPECT_THAT(exit.text, testing::MatchesRegex("etcd Version: 3\\.7\\.1\n"
                                                  "Git SHA: [0-9a-z]+\n"
-                                                 "Go Version: none \\(C\\+\\+23, .*\\)\n"
+                                                 "Go Version: none \\(C\\+\\+26, .*\\)\n"
                                                  "Go OS/Arch: [a-z]+/[a-z0-9_]+\n"
                                                  "Gatehouse Version: [0-9.]+\nTLS: .+\n"));
   }
