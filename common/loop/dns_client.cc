@@ -7,12 +7,14 @@
 #include <arpa/nameser.h>
 #include <netdb.h>
 #include <poll.h>
+#include <resolv.h>
 
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <string_view>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 
 #include "common/loop/internals.h"
@@ -28,17 +30,20 @@ class AresLookup {
   // `events` has POLLIN, POLLOUT, or neither if the socket is about to be closed.
   using OnSocket = UniqueFunction<void(int fd, short events)>;
 
-  AresLookup(const std::string& nameservers, bool search, OnSocket on_socket)
+  AresLookup(const std::string& nameservers, OnSocket on_socket)
       : on_socket_(std::move(on_socket)) {
-    ares_options options{.flags = search ? 0 : ARES_FLAG_NOSEARCH,
-                         .timeout = kFirstTimeoutMs,
-                         .tries = kTries,
+    // c-ares 1.18 does not read the options "timeout" and "attempts" of /etc/resolv.conf.
+    std::remove_pointer_t<res_state> host{};
+    if (res_ninit(&host) == 0) res_nclose(&host);
+    ares_options options{.flags = ARES_FLAG_NOSEARCH,
+                         .timeout = 1000 * std::max(host.retrans, 1),
+                         .tries = std::max(host.retry, 1),
                          .sock_state_cb = on_socket_state,
                          .sock_state_cb_data = this};
     // c-ares 1.18 ignores the flag for addresses, so the list of search domains is emptied too.
     int status = ares_init_options(&channel_, &options,
                                    ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
-                                       ARES_OPT_SOCK_STATE_CB | (search ? 0 : ARES_OPT_DOMAINS));
+                                       ARES_OPT_SOCK_STATE_CB | ARES_OPT_DOMAINS);
     if (status == ARES_SUCCESS && !nameservers.empty()) {
       status = ares_set_servers_ports_csv(channel_, nameservers.c_str());
     }
@@ -79,10 +84,6 @@ class AresLookup {
   }
 
  private:
-  // Each round of the nameservers doubles the timeout.
-  static constexpr int kFirstTimeoutMs = 1000;
-  static constexpr int kTries = 3;
-
   static void on_socket_state(void* data, ares_socket_t fd, int readable, int writable) {
     static_cast<AresLookup*>(data)->on_socket_(
         fd, static_cast<short>((readable != 0 ? POLLIN : 0) | (writable != 0 ? POLLOUT : 0)));
@@ -93,25 +94,16 @@ class AresLookup {
   std::optional<Result<Records>> result_;
 };
 
-template <typename Records, typename Begin>
-Result<Records> look_up_blocking(const std::string& nameservers, const Begin& begin) {
-  std::vector<pollfd> sockets;
-  AresLookup<Records> lookup(nameservers, /*search=*/true, [&](int fd, short events) {
-    std::erase_if(sockets, [fd](const pollfd& each) { return each.fd == fd; });
-    if (events != 0) sockets.push_back({.fd = fd, .events = events});
-  });
-  if (!lookup.result()) begin(lookup.channel(), &lookup);
-  while (!lookup.result()) {
-    poll(sockets.data(), sockets.size(), lookup.timeout_ms());
-    const auto ready = std::ranges::find_if(sockets, &pollfd::revents);
-    ready == sockets.end() ? lookup.process() : lookup.process(ready->fd, ready->revents);
+Result<std::vector<SrvRecord>> search_srv_records(const std::string& name) {
+  std::vector<unsigned char> reply(NS_MAXMSG);
+  const int bytes = res_search(name.c_str(), ns_c_in, ns_t_srv, reply.data(), NS_MAXMSG);
+  if (bytes < 0) {
+    if (h_errno == HOST_NOT_FOUND || h_errno == NO_DATA) return not_found("no SRV record");
+    return unavailable(gai_strerror(h_errno == TRY_AGAIN ? EAI_AGAIN : EAI_FAIL));
   }
-  return *lookup.result();
-}
-
-void on_srv_reply(void* data, int status, int /*timeouts*/, unsigned char* reply, int bytes) {
   ares_srv_reply* list = nullptr;
-  if (status == ARES_SUCCESS) status = ares_parse_srv_reply(reply, bytes, &list);
+  const int status = ares_parse_srv_reply(reply.data(), bytes, &list);
+  if (status != ARES_SUCCESS && status != ARES_ENODATA) return unavailable(ares_strerror(status));
   std::vector<SrvRecord> records;
   for (const ares_srv_reply* entry = list; entry != nullptr; entry = entry->next) {
     // The root as a target means that the service is not offered (RFC 2782).
@@ -119,8 +111,8 @@ void on_srv_reply(void* data, int status, int /*timeouts*/, unsigned char* reply
     records.push_back({entry->priority, entry->weight, entry->port, entry->host});
   }
   ares_free_data(list);
-  if (status == ARES_SUCCESS && records.empty()) status = ARES_ENODATA;
-  AresLookup<std::vector<SrvRecord>>::finish(data, status, std::move(records));
+  if (records.empty()) return not_found("no SRV record");
+  return records;
 }
 
 void on_names(void* data, int status, int /*timeouts*/, hostent* host) {
@@ -159,7 +151,7 @@ class HostLookup final : public Attempt {
       : loop_(loop),
         host_(std::move(host)),
         done_(std::move(done)),
-        lookup_(nameservers, /*search=*/false, [this](int fd, short events) { watch(fd, events); }),
+        lookup_(nameservers, [this](int fd, short events) { watch(fd, events); }),
         timer_(loop, [this] { lookup_.result() ? finish() : process(ARES_SOCKET_BAD, 0); }) {
     const ares_addrinfo_hints hints{.ai_flags = ARES_AI_NOSORT, .ai_family = AF_UNSPEC};
     if (!lookup_.result()) {
@@ -199,13 +191,8 @@ class HostLookup final : public Attempt {
 
 }  // namespace
 
-Result<std::vector<SrvRecord>> look_up_srv(const std::string& name,
-                                           const std::string& nameservers) {
-  auto records =
-      look_up_blocking<std::vector<SrvRecord>>(nameservers, [&](ares_channel channel, void* data) {
-        ares_search(channel, name.c_str(), ns_c_in, ns_t_srv, on_srv_reply, data);
-      });
-  if (records.status().code() == StatusCode::kNotFound) records = not_found("no SRV record");
+Result<std::vector<SrvRecord>> look_up_srv(const std::string& name) {
+  Result<std::vector<SrvRecord>> records = search_srv_records(name);
   if (!records.ok()) return records.status().with_context("lookup " + name);
   std::ranges::sort(*records, {}, [](const SrvRecord& record) {
     return std::tie(record.priority, record.target, record.port, record.weight);
@@ -215,12 +202,22 @@ Result<std::vector<SrvRecord>> look_up_srv(const std::string& name,
 
 Result<std::vector<std::string>> look_up_names(const SocketAddress& address,
                                                const std::string& nameservers) {
-  return look_up_blocking<std::vector<std::string>>(
-      nameservers, [&](ares_channel channel, void* data) {
-        const std::string_view ip = ip_bytes(address.get());
-        ares_gethostbyaddr(channel, ip.data(), static_cast<int>(ip.size()), address.family(),
-                           on_names, data);
-      });
+  std::vector<pollfd> sockets;
+  AresLookup<std::vector<std::string>> lookup(nameservers, [&](int fd, short events) {
+    std::erase_if(sockets, [fd](const pollfd& each) { return each.fd == fd; });
+    if (events != 0) sockets.push_back({.fd = fd, .events = events});
+  });
+  if (!lookup.result()) {
+    const std::string_view ip = ip_bytes(address.get());
+    ares_gethostbyaddr(lookup.channel(), ip.data(), static_cast<int>(ip.size()), address.family(),
+                       on_names, &lookup);
+  }
+  while (!lookup.result()) {
+    poll(sockets.data(), sockets.size(), lookup.timeout_ms());
+    const auto ready = std::ranges::find_if(sockets, &pollfd::revents);
+    ready == sockets.end() ? lookup.process() : lookup.process(ready->fd, ready->revents);
+  }
+  return *lookup.result();
 }
 
 std::unique_ptr<Attempt> look_up_host(EventLoop& loop, const std::string& host,

@@ -1,5 +1,5 @@
-// What the C library does not return: SRV records, all PTR records, and the TTL of addresses. c-ares
-// looks them up, with the current /etc/resolv.conf.
+// What getaddrinfo() and getnameinfo() do not return: SRV records, all PTR records, and the TTL of
+// addresses. The lookups follow the current /etc/resolv.conf.
 //
 // A result is never empty. NotFound: there is no such record. Unavailable: that is unknown.
 // `nameservers`, as in "127.0.0.1:53,[::1]:53", replace the system's.
@@ -29,9 +29,9 @@ struct SrvRecord {
   friend bool operator==(const SrvRecord&, const SrvRecord&) = default;
 };
 
-// Ordered by priority, target and port. Errors begin with "lookup <name>".
-Result<std::vector<SrvRecord>> look_up_srv(const std::string& name,
-                                           const std::string& nameservers = "");
+// Tries the search domains as the C library does for a host name. Ordered by priority, target and
+// port. Errors begin with "lookup <name>".
+Result<std::vector<SrvRecord>> look_up_srv(const std::string& name);
 
 // From the first line of /etc/hosts that has the address, or else from DNS.
 Result<std::vector<std::string>> look_up_names(const SocketAddress& address,

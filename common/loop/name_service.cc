@@ -2,10 +2,10 @@
 
 #include <arpa/inet.h>
 #include <netdb.h>
-#include <resolv.h>
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -23,36 +23,9 @@ Status libc_error(int error) {
                                                     : unavailable(gai_strerror(error));
 }
 
-Result<Texts> libc_addresses(const std::string& host) {
-  // By default, a silent nameserver delays the next for longer than most calls may take. This thread
-  // asks them in turn for a second each, and in total for as long as configured.
-  res_init();
-  _res.retry *= std::exchange(_res.retrans, 1);
-
-  const addrinfo hints{.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-  addrinfo* found = nullptr;
-  if (const int error = getaddrinfo(host.c_str(), nullptr, &hints, &found)) {
-    return libc_error(error);
-  }
-  Texts addresses;
-  for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
-    std::string address = SocketAddress(entry->ai_addr, entry->ai_addrlen).host();
-    if (std::ranges::count(addresses, address) == 0) addresses.push_back(std::move(address));
-  }
-  freeaddrinfo(found);
-  return addresses;
-}
-
-// The C library ignores a line of the hosts file whose name ends with a dot, and abandons a search at
-// the first domain that is refused. It may then report that the name does not exist.
-Texts names_that_etcd_also_tries(const std::string& host, const Status& failure) {
-  Texts names;
-  if (failure.code() == StatusCode::kNotFound) names.push_back(host + '.');
-  for (char** domain = _res.dnsrch; *domain != nullptr; ++domain) {
-    names.push_back(host + '.' + *domain + '.');
-  }
-  return names;
-}
+// Without "multi on" in /etc/host.conf, a file that most container images lack, glibc stops at the
+// first line of /etc/hosts that has a name. This runs before main(), while there is only one thread.
+[[gnu::constructor]] void use_every_line_of_hosts_file() { setenv("RESOLV_MULTI", "on", 0); }
 
 // Other calls return only the first line that has the address. This one lists only IPv4 addresses.
 Texts names_in_hosts_file(const std::string& ip) {
@@ -73,12 +46,18 @@ Texts names_in_hosts_file(const std::string& ip) {
 }  // namespace
 
 Result<Texts> query_addresses(const std::string& host) {
-  Result<Texts> found = libc_addresses(host);
-  if (found.ok() || host.ends_with('.')) return found;
-  for (const std::string& name : names_that_etcd_also_tries(host, found.status())) {
-    if (Result<Texts> other = libc_addresses(name); other.ok()) return other;
+  const addrinfo hints{.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+  addrinfo* found = nullptr;
+  if (const int error = getaddrinfo(host.c_str(), nullptr, &hints, &found)) {
+    return libc_error(error);
   }
-  return found;
+  Texts addresses;
+  for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
+    std::string address = SocketAddress(entry->ai_addr, entry->ai_addrlen).host();
+    if (std::ranges::count(addresses, address) == 0) addresses.push_back(std::move(address));
+  }
+  freeaddrinfo(found);
+  return addresses;
 }
 
 Result<Texts> query_names(const std::string& ip) {

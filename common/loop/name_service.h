@@ -13,7 +13,7 @@
 
 namespace gatehouse::loop {
 
-// The IP addresses of a host as text, in the order in which to try them.
+// All IP addresses of a host as text, in the order in which to try them.
 Result<std::vector<std::string>> query_addresses(const std::string& host);
 
 // All names of an IP address: its names and aliases in /etc/hosts, or else its PTR records.

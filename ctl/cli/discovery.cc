@@ -14,7 +14,11 @@ Exit discover(const std::string& domain, const std::string& service,
         std::string(tls ? "_etcd-client-ssl" : "_etcd-client") + suffix + "._tcp." + domain;
     Result<std::vector<loop::SrvRecord>> records = loop::look_up_srv(name);
     if (!records.ok()) {
-      errors += (errors.empty() ? "lookup " : " and lookup ") + name + ": no such host";
+      if (!errors.empty()) errors += " and ";
+      // For a name without records, this is etcdctl's text.
+      errors += records.status().code() == StatusCode::kNotFound
+                    ? "lookup " + name + ": no such host"
+                    : records.status().message();
       continue;
     }
     std::stable_sort(records->begin(), records->end(), [](const auto& a, const auto& b) {

@@ -58,7 +58,8 @@ Result<membership::InitialCluster> discover_by_srv(const Options& options,
     if (records.ok()) {
       found.push_back({scheme, std::move(*records)});
     } else {
-      why = records.status();
+      // A lookup that has failed matters more than a name that does not exist.
+      if (why.code() != StatusCode::kUnavailable) why = records.status();
     }
   }
   const std::string flag = "--discovery-srv " + options.discovery_srv;

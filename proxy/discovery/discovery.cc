@@ -16,7 +16,8 @@ Result<std::vector<DiscoveredMember>> discover(const Discovery& discovery,
     name += "._tcp." + discovery.domain;
     const auto records = loop::look_up_srv(name);
     if (!records.ok()) {
-      why = records.status();
+      // A lookup that has failed matters more than a name that does not exist.
+      if (why.code() != StatusCode::kUnavailable) why = records.status();
       continue;
     }
     for (const loop::SrvRecord& record : *records) {

@@ -8,6 +8,8 @@ own, where that file names a name server on loopback; that takes root, and the t
 import fcntl
 import json
 import os
+import pathlib
+import re
 import shutil
 import socket
 import struct
@@ -15,6 +17,7 @@ import subprocess
 import sys
 import threading
 import unittest
+import unittest.mock
 
 from tests.e2e import support
 from tests.e2e.support import Case
@@ -22,7 +25,9 @@ from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import try_post
 
-INSIDE = "GATEHOUSE_E2E_INSIDE"
+INSIDE = "GATEHOUSE_E2E_INSIDE"  # names the directory with the files that are mounted in /etc
+ETC = {"resolv.conf": "nameserver 127.0.0.1\noptions timeout:2\n", "hosts": "127.0.0.1 localhost\n"}
+SERVFAIL, REFUSED = 2, 5
 SKIPPED = 77  # the exit code that CMakeLists.txt tells CTest of
 
 
@@ -34,7 +39,10 @@ class NameServer(threading.Thread):
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(address)
         self.services = {}  # name: [(priority, weight, port, target)]
-        self.hosts = set()  # the names of 127.0.0.1
+        self.hosts = set()  # the names of its own address
+        self.address = address[0]
+        self.errors = {}  # domain: the response code for the names in it
+        self.delay_s = 0
         self.asked = []
         self.silent = False
         self.start()
@@ -42,7 +50,9 @@ class NameServer(threading.Thread):
     def run(self):
         while True:
             question, client = self.socket.recvfrom(4096)
-            if not self.silent:
+            if self.delay_s:
+                threading.Timer(self.delay_s, self.socket.sendto, (self.answer(question), client)).start()
+            elif not self.silent:
                 self.socket.sendto(self.answer(question), client)
 
     def answer(self, question):
@@ -55,8 +65,9 @@ class NameServer(threading.Thread):
         records = [struct.pack(">HHH", priority, weight, port) + self.encode(target)
                    for priority, weight, port, target in self.services.get(name, []) if kind == 33]
         if kind == 1 and name in self.hosts:
-            records = [socket.inet_aton("127.0.0.1")]
+            records = [socket.inet_aton(self.address)]
         code = 0 if name in self.services or name in self.hosts else 3
+        code = next((error for domain, error in self.errors.items() if name.endswith(domain)), code)
         # Authoritative answer, recursion as asked; one question, no other sections.
         out = question[:2] + struct.pack(">HHHHH", 0x8580 | code, 1, len(records), 0, 0) + question[12:end + 5]
         for data in records:
@@ -309,18 +320,113 @@ class Spellings(Case):
         self.assertEqual(restore.process.wait(30), 0, restore.log())
 
 
+class HostResolver(Case):
+    """Names mean what they mean to the host's other programs."""
+
+    @classmethod
+    def setUpClass(cls):
+        # The members listen on the address of the first.
+        cls.first, cls.second = Discovery.server, NameServer(("127.0.0.2", 53))
+
+    def setUp(self):
+        super().setUp()
+        self.restore()
+        self.addCleanup(self.restore)
+        self.port = int(Discovery.etcd.endpoints[0].rpartition(":")[2])
+
+    def restore(self):
+        for server in self.first, self.second:
+            server.services, server.hosts, server.errors, server.asked, server.silent, server.delay_s = {}, set(), {}, [], False, 0
+        for name, text in ETC.items():
+            self.write(name, text)
+
+    def write(self, name, text):
+        pathlib.Path(os.environ[INSIDE], name).write_text(text, encoding="utf-8")
+
+    def put(self, *flags):
+        """The tool's exit code, output and errors."""
+        return cluster.command(cluster.GATEHOUSECTL, *flags, "--dial-timeout=10s", "--command-timeout=10s", "put", "k", "v")
+
+    def test_a_failing_name_is_asked_for_as_often_as_the_options_say(self):
+        self.write("resolv.conf", "nameserver 127.0.0.1\noptions timeout:5 attempts:2\n")
+        self.first.errors["example.test"] = SERVFAIL
+        member = self.daemon(cluster.server_binary(cluster.OURS), f"--data-dir={self.scratch()}/data",
+                             f"--listen-client-urls=http://127.0.0.1:{cluster.free_port()}", "--advertise-client-urls=http://127.0.0.1:1",
+                             "--initial-cluster=default=http://db.example.test:2380", name="member")
+        wait_for(lambda: member.check_alive() and member.log().count("failed to resolve a peer URL") >= 3, "three failed lookups")
+        self.assertIn("Temporary failure", member.log())
+        self.assertLess(len(self.first.asked), 40)
+
+    def test_repeated_lookups_succeed_with_a_timeout_option(self):
+        self.write("resolv.conf", "nameserver 127.0.0.1\noptions timeout:5\n")
+        names = [f"m{number}.example.test" for number in range(40)]
+        self.first.hosts = set(names)
+        # This member looks all of them up on one thread.
+        client, peer = cluster.free_port(), cluster.free_port()
+        member = self.daemon(cluster.server_binary(cluster.OURS), f"--data-dir={self.scratch()}/data",
+                             f"--listen-client-urls=http://127.0.0.1:{client}", f"--advertise-client-urls=http://127.0.0.1:{client}",
+                             f"--listen-peer-urls=http://127.0.0.1:{peer}",
+                             "--initial-advertise-peer-urls=" + ",".join(f"http://127.0.0.1:{peer + i}" for i in range(len(names))),
+                             "--initial-cluster=" + ",".join(f"default=http://{name}:{peer + i}" for i, name in enumerate(names)),
+                             name="member")
+        wait_for(lambda: member.check_alive() and re.search("ready to serve client requests|failed to resolve", member.log()), "the start")
+        self.assertNotIn("failed to resolve", member.log())
+
+    def test_a_slow_nameserver_is_not_overruled_by_the_next(self):
+        self.write("resolv.conf", "nameserver 127.0.0.1\nnameserver 127.0.0.2\nsearch own.test other.test\n")
+        self.first.delay_s = 1.3
+        self.first.hosts, self.second.hosts = {"db.own.test"}, {"db.other.test"}
+        self.assertEqual(self.put(f"--endpoints=db:{self.port}")[:2], (0, "OK\n"))
+        self.first.services["_etcd-client._tcp.db.own.test"] = [(0, 0, self.port, "localhost")]
+        self.first.services["_etcd-client-ssl._tcp.db.own.test"] = [(0, 0, 1, "localhost")]
+        self.assertEqual(self.put("--discovery-srv=db", "--insecure-discovery")[:2], (0, "OK\n"))
+        self.assertEqual(self.second.asked, [])
+
+    def test_a_refused_search_domain_does_not_lead_to_a_later_one(self):
+        self.write("resolv.conf", "nameserver 127.0.0.1\nsearch own.test other.test\n")
+        self.first.errors["own.test"], self.first.hosts = REFUSED, {"db.other.test"}
+        self.assert_logs(self.proxy([f"db:{self.port}"]), "lookup db")
+        self.assertNotIn("db.other.test", self.first.asked)
+
+    def test_a_name_has_all_addresses_of_the_hosts_file_without_host_conf(self):
+        self.write("hosts", "127.0.0.3 db.example.test\n127.0.0.1 db.example.test\n")
+        endpoint = f"db.example.test:{self.port}"
+        with unittest.mock.patch.dict(os.environ, RESOLV_HOST_CONF="/dev/null"):
+            self.assertEqual(self.put(f"--endpoints={endpoint}")[:2], (0, "OK\n"))
+            proxy = self.proxy([endpoint])
+        wait_for(lambda: support.put(proxy.port, "k", "v")[0] == 200, "the proxy to reach the second address")
+
+    def test_srv_records_are_found_beyond_a_failing_search_domain(self):
+        self.write("resolv.conf", "nameserver 127.0.0.1\nsearch broken.test\noptions ndots:5\n")
+        self.first.errors["broken.test"] = SERVFAIL
+        self.first.services["_etcd-client._tcp.example.test"] = [(0, 0, self.port, "localhost")]
+        flags = "--discovery-srv=example.test", "--insecure-discovery"
+        self.assertEqual(self.put(*flags)[:2], (0, "OK\n"))
+        self.assert_logs(self.daemon(support.PROXY, f"--listen-addr=127.0.0.1:{cluster.free_port()}", *flags), "discovered endpoints")
+
+    def test_a_failed_srv_lookup_is_not_reported_as_a_missing_name(self):
+        flags = "--discovery-srv=example.test", "--insecure-discovery"
+        self.first.errors = {f"_etcd-{role}-ssl._tcp.example.test": SERVFAIL for role in ("client", "server")}
+        self.assertIn("-ssl._tcp.example.test: Temporary failure", self.put(*flags)[2])
+        member = cluster.server_binary(cluster.OURS), flags[0], f"--data-dir={self.scratch()}/data"
+        for argv in (member, (support.PROXY, *flags)):
+            program = self.daemon(*argv)
+            self.assertEqual(program.process.wait(30), 1)
+            self.assertIn("-ssl._tcp.example.test: Temporary failure", program.log())
+
+
 def enter():
     """Runs this program again inside namespaces of its own; returns its exit code."""
     if os.geteuid() != 0 or subprocess.run(["unshare", "-mn", "true"], capture_output=True).returncode != 0:
         shutil.rmtree(support.WORK)
         print("skipped: namespaces of its own, for a private /etc/resolv.conf, take root")
         return SKIPPED
-    resolv = support.WORK / "resolv.conf"
-    resolv.write_text("nameserver 127.0.0.1\noptions timeout:2\n")
-    script = 'mount --bind "$1" "$(readlink -f /etc/resolv.conf)" && shift && exec "$@"'
-    child = subprocess.Popen([*cluster.DIE_WITH_PARENT, "unshare", "-mn", "sh", "-c", script, "sh", resolv, sys.executable,
+    for name, text in ETC.items():
+        (support.WORK / name).write_text(text)
+    script = f'for file in {" ".join(ETC)}; do mount --bind "$0/$file" "$(readlink -f "/etc/$file")"; done; exec "$@"'
+    child = subprocess.Popen([*cluster.DIE_WITH_PARENT, "unshare", "-mn", "sh", "-ec", script, support.WORK, sys.executable,
                               *sys.argv],
-                             env={**os.environ, INSIDE: "1", "GATEHOUSE_ORACLE": str(cluster.oracle_bin())})
+                             env={**os.environ, INSIDE: str(support.WORK), "GATEHOUSE_ORACLE": str(cluster.oracle_bin())})
     try:
         return child.wait()
     finally:

@@ -62,7 +62,9 @@ def silent_first_nameserver(site):
         host.use_nameservers(SILENT_NAMESERVER, NAMESERVER)
     yield "the cluster forms", site.start(), True
     yield "leases kept through a follower", site.leases_kept(site.followers()[:1], 10), 10
-    yield "the tool writes", site.tool_writes(site.members[0]), True
+    yield "the tool writes within its default timeouts", site.tool_writes(site.members[0]), False  # a lookup takes 5 s
+    site.lan.hosts[-1].set_environment(RES_OPTIONS="timeout:1")
+    yield "the tool writes if its host waits a second for a nameserver", site.tool_writes(site.members[0]), True
     for member in site.members:
         member.kill()
     for member in site.members:
@@ -97,10 +99,11 @@ def lost_member_whose_name_gets_no_answer(site):
 
 
 def first_search_domain_is_refused(site):
+    """The C library ends a search there, unlike Go's resolver, so the peer URLs need full names."""
     site.lan.serve_names({host.name: [host.address] for host in site.hosts}, "--server=/corp.test/#")
     for host in site.lan.hosts:
-        host.write("resolv.conf", f"nameserver {NAMESERVER}\nsearch corp.test {DOMAIN}\n")
-    yield "the cluster forms", site.start(peer_host=lambda host: f"m{host.number}", certified=lambda host: f"DNS:m{host.number}"), True
+        host.write("resolv.conf", f"nameserver {NAMESERVER}\nsearch corp.test {DOMAIN}\noptions ndots:5\n")
+    yield "the cluster forms", site.start(), True
 
 
 def link_local_addresses_with_a_zone(site):
@@ -113,9 +116,10 @@ def link_local_addresses_with_a_zone(site):
 
 
 def hosts_file_with_final_dots(site):
+    """The C library compares the names literally, unlike Go's resolver, so the file needs the other spelling too."""
     site.lan.serve_names({})
     for host in site.lan.hosts:
-        host.write("hosts", "".join(f"{each.address} {each.name}.\n" for each in site.hosts))
+        host.write("hosts", "".join(f"{each.address} {each.name}. {each.name}\n" for each in site.hosts))
     yield "the cluster forms", site.start(), True
     yield "the tool writes", site.tool_writes(site.members[0]), True
 

@@ -2,6 +2,10 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <resolv.h>
+
+#include <cstdlib>
+#include <cstring>
 
 #include "common/loop/name_service.h"
 #include "tests/common/loop/fake_nameserver.h"
@@ -14,6 +18,17 @@ using Fake = FakeNameserver;
 using ::testing::ElementsAre;
 using ::testing::UnorderedElementsAre;
 
+// The C library reads this variable only once.
+[[gnu::constructor]] void shorten_resolver_timeout() { setenv("RES_OPTIONS", "timeout:1", 1); }
+
+// Asks only this server. The C library keeps its resolver's settings for each thread.
+Result<std::vector<SrvRecord>> srv_at(const Fake& server, const std::string& name) {
+  res_init();
+  _res.nscount = 1;
+  std::memcpy(_res.nsaddr_list, server.address().get(), sizeof(sockaddr_in));
+  return look_up_srv(name);
+}
+
 std::string loopback_record(size_t number) { return dns_word(0x7f00) + dns_word(number); }
 
 std::string srv_record(const SrvRecord& record) {
@@ -21,11 +36,10 @@ std::string srv_record(const SrvRecord& record) {
          dns_name(record.target);
 }
 
-// Has m.b.test, its address and its service.
+// Has m.b.test and its address.
 Fake::Reply test_zone(const DnsQuery& query) {
   if (query.name == "7.2.0.192.in-addr.arpa.")
     return {.records = {dns_name("m.b.test"), dns_name("n.b.test")}};
-  if (query.name == "_s._tcp.b.test.") return {.records = {srv_record({0, 0, 2380, "m.b.test"})}};
   if (query.name != "m.b.test.") return {Fake::kNxDomain};
   if (query.type != DnsType::kA) return {};
   return {.records = {loopback_record(1)}};
@@ -62,8 +76,6 @@ Result<HostRecords> host_on_a_loop(const std::string& servers, const std::string
 void expect_every_lookup_to_succeed(const std::string& servers) {
   EXPECT_THAT(found_by(look_up_names(*SocketAddress::ip("192.0.2.7", 0), servers)),
               UnorderedElementsAre("m.b.test", "n.b.test"));
-  EXPECT_THAT(found_by(look_up_srv("_s._tcp.b.test.", servers)),
-              ElementsAre(SrvRecord{0, 0, 2380, "m.b.test"}));
   EXPECT_THAT(found_by(host_on_a_loop(servers, "m.b.test")).addresses,
               ElementsAre(loopback_record(1)));
 }
@@ -83,7 +95,7 @@ TEST(DnsClient, TellsADenialFromAFailure) {
                                     std::pair{Fake::kNoError, StatusCode::kNotFound},
                                     std::pair{Fake::kServFail, StatusCode::kUnavailable}}) {
     const Fake server(flags);
-    EXPECT_EQ(look_up_srv("s.", server.address().to_string()).status().code(), code);
+    EXPECT_EQ(srv_at(server, "s.").status().code(), code);
     EXPECT_EQ(host_on_a_loop(server.address().to_string(), "m").status().code(), code);
   }
 }
@@ -114,12 +126,11 @@ TEST(DnsClient, OrdersSrvRecordsAndDropsTheRoot) {
     return {.records = {srv_record({20, 1, 1, "a"}), srv_record({10, 5, 2, "c"}),
                         srv_record({10, 9, 3, "b"})}};
   });
-  const std::string servers = server.address().to_string();
-  EXPECT_EQ(found_by(look_up_srv("s.", servers)),
+  EXPECT_EQ(found_by(srv_at(server, "s.")),
             (std::vector<SrvRecord>{{10, 9, 3, "b"}, {10, 5, 2, "c"}, {20, 1, 1, "a"}}));
-  EXPECT_EQ(look_up_srv("root.", servers).status(), not_found("lookup root.: no SRV record"));
-  EXPECT_EQ(look_up_srv("empty.", servers).status(), not_found("lookup empty.: no SRV record"));
-  EXPECT_EQ(look_up_srv("malformed.", servers).status().code(), StatusCode::kUnavailable);
+  EXPECT_EQ(srv_at(server, "root.").status(), not_found("lookup root.: no SRV record"));
+  EXPECT_EQ(srv_at(server, "empty.").status(), not_found("lookup empty.: no SRV record"));
+  EXPECT_EQ(srv_at(server, "malformed.").status().code(), StatusCode::kUnavailable);
 }
 
 TEST(DnsClient, ACanceledLookupDoesNotCallBack) {
