@@ -48,10 +48,6 @@ class Node::Routers {
       first().members(route).choose_again();
     });
   }
-  // Likewise.
-  void choose_again(size_t route) {
-    threads_[0].post([this, route] { first().members(route).choose_again(); });
-  }
   // From the first loop's thread: it has what a proxy has only once.
   Router& first() { return *routers_.front(); }
   // That of the loop that asks.
@@ -205,10 +201,6 @@ Status Node::serve() {
   loop_.run();
   if (prepared_.ok()) LOG_INFO(logger_, "stopped gRPC proxy");
   return prepared_;
-}
-
-void Node::choose_clusters_again() {
-  for (size_t route = 0; route < routes_.size(); ++route) routers_->choose_again(route);
 }
 
 Status Node::change_endpoints(const std::string& name, const Destination& destination) {

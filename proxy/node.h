@@ -33,8 +33,6 @@ class Node {
 
   void stop() { lifecycle_->stop(); }
   void start_upgrade() { lifecycle_->start_upgrade(); }
-  // Lets each route whose cluster has gone use the one that its endpoints lead to instead.
-  void choose_clusters_again();
   // Replaces the members of the route with this name. They may belong to another cluster.
   Status change_endpoints(const std::string& name, const Destination& destination);
   const Routes& routes() const { return routes_; }

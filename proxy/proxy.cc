@@ -3,7 +3,6 @@
 #include <chrono>
 #include <csignal>
 #include <string>
-#include <variant>
 
 #include "common/base/client_memory.h"
 #include "common/env/disk_file_system.h"
@@ -56,10 +55,7 @@ Status run(Options options, const std::function<ParsedOptions()>& parse,
     if (signal == SIGUSR1) return log::toggle_debug(logger, options.log.level);
     if (signal == SIGHUP) {
       log::reopen_files(logger);
-      reload.now();
-      // A file with a mistake may be meant to lead the proxy away from the other cluster.
-      if (std::holds_alternative<Options>(parse())) node.choose_clusters_again();
-      return;
+      return reload.now();
     }
     LOG_INFO(logger, "received signal; shutting down",
              {"signal", signal == SIGTERM ? "terminated" : "interrupt"},

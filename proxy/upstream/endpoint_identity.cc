@@ -95,8 +95,8 @@ std::string Endpoint::why_refused(const Identity& found, EndpointList::Trust tru
   if (trust == EndpointList::Trust::kContradicted) {
     return "the address leads to several clusters: this proxy is connected to " +
            row->reported.history.describe() + ", but has now reached " + found.history.describe() +
-           "; remove the wrong backend from the load balancer, or, to change clusters, stop the "
-           "former members and send SIGHUP to the proxy, or restart it";
+           "; remove the wrong backend from the load balancer, or, to change clusters, restart "
+           "the proxy";
   }
   const EndpointList::Name* const name = upstream_.list_.find(id_.name);
   if (name == nullptr || name->lookup_error.ok()) return "its address has changed";

@@ -108,7 +108,7 @@ class EndpointList {
   // Names that stay keep their endpoints. There is at least one.
   void set_names(const std::vector<std::string>& names, uint64_t now_ms);
   // Chooses the cluster as at the start. Does nothing while the chosen one serves, or if there is
-  // no other to choose, because SIGHUP is also sent routinely.
+  // no other to choose, because most changes of the endpoints stay within one cluster.
   void choose_again(uint64_t now_ms);
   void on_served() { choice_.on_served(); }
   void request_lookup(const std::string& name, Lookup when);

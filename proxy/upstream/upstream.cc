@@ -166,7 +166,7 @@ Status Upstream::history_conflict() const {
   return unavailable("gatehouse-proxy: the members have different histories: " + own +
                      (foreign.empty() ? "" : "; " + foreign) +
                      ". Run gatehousectl doctor on all endpoints. To use the other history, "
-                     "send SIGHUP to the proxy or restart it");
+                     "restart the proxy");
 }
 
 void Upstream::refresh_token(const rpc::Metadata& metadata, const Endpoint& used) {

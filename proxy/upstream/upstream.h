@@ -127,7 +127,8 @@ class Upstream final : private env::TurnEndHook {
   // Applies to all loops. Endpoints that stay keep their connections, and the others finish their
   // calls first.
   void set_endpoints(const std::vector<std::string>& addresses);
-  // On an operator's request only; see EndpointList::choose_again(). Applies to all loops.
+  // Only for endpoints that an operator has changed; see EndpointList::choose_again(). Applies to
+  // all loops.
   void choose_again();
   // As configured, so a name appears once.
   std::vector<std::string> endpoints() const;

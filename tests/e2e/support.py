@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import socket
 import sys
 import tempfile
@@ -38,6 +39,31 @@ def main():
         shutil.rmtree(WORK, ignore_errors=True)
 
 
+class ReloadableProxy(cluster.Proxy):
+    """Takes its endpoints, and these other settings, from a configuration file."""
+
+    def __init__(self, endpoints, directory, flags=(), **settings):
+        self.file, self.settings, self.extra = directory / "proxy.yaml", settings, []
+        super().__init__(endpoints, PROXY, directory, [f"--config-file={self.file}", *flags])
+
+    def spawn(self):
+        self.argv = [word for word in self.argv if not word.startswith("--endpoints=")]
+        self._write()
+        super().spawn()
+
+    def edit_endpoints(self):
+        """Adds a closed port to the list, or removes it again. Open connections stay."""
+        self.extra = [] if self.extra else [f"127.0.0.1:{cluster.free_port()}"]
+        self._write()
+        self.process.send_signal(signal.SIGHUP)
+
+    def _write(self):
+        new = self.file.with_suffix(".new")
+        new.write_text(json.dumps({"endpoints": [*self.upstream, *self.extra], **self.settings}))
+        new.chmod(0o644)
+        new.rename(self.file)
+
+
 class Case(unittest.TestCase):
     """Processes started through it end with the test; when it fails, their logs are shown."""
 
@@ -57,6 +83,11 @@ class Case(unittest.TestCase):
     def proxy(self, endpoints, *flags):
         """A proxy that serves; its port is told by the kernel's choice of cluster.free_port."""
         proxy = cluster.Proxy(endpoints, PROXY, self.scratch(), flags)
+        self.keep(proxy)
+        return proxy.start()
+
+    def reloadable_proxy(self, endpoints, *flags, **settings):
+        proxy = ReloadableProxy(endpoints, self.scratch(), flags, **settings)
         self.keep(proxy)
         return proxy.start()
 

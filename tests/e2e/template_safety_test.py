@@ -1,10 +1,8 @@
 #!/usr/bin/env tests/python
 """Templates during transactions, crashes and data loss.    template_safety_test.py [--proxy PROGRAM] [TEST]"""
 
-import json
 import os
 import shutil
-import signal
 import unittest
 
 from tests.e2e import support
@@ -26,11 +24,9 @@ class OnGatehouse(support.Case):
     def render(self, *names, **fields):
         """Starts a proxy that renders the key /NAME/v into the file NAME."""
         (self.files / "in").write_text("<{{key.v}}{{^key.v}}{{/key.v}}>")
-        config = self.files / "proxy.yaml"
-        config.write_text(json.dumps({"templates": [{"source": str(self.files / "in"), "destination": str(self.files / name),
-                                                     "keys": f"/{name}/", "interval": "100ms", **fields} for name in names]}))
-        config.chmod(0o644)
-        self.front = self.proxy([self.member.endpoint], f"--config-file={config}")
+        templates = [{"source": str(self.files / "in"), "destination": str(self.files / name), "keys": f"/{name}/", "interval": "100ms",
+                      **fields} for name in names]
+        self.front = self.reloadable_proxy([self.member.endpoint], templates=templates)
 
     def put(self, value, *names):
         puts = [{"request_put": {"key": b64(f"/{name}/v"), "value": b64(value)}} for name in names]
@@ -53,7 +49,7 @@ class OnGatehouse(support.Case):
 
     def accept_new_cluster(self):
         def ready():
-            self.front.process.send_signal(signal.SIGHUP)
+            self.front.edit_endpoints()
             return cluster.http_get(self.front.port, "/readyz")[0] == 200
         wait_for(ready, "the proxy to use the new cluster")
 

@@ -3,6 +3,7 @@
 wrong_cluster_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
+import os
 import pathlib
 import shutil
 import signal
@@ -66,7 +67,7 @@ class Ours(Case):
         self.other.start()
 
     def start_proxy(self, *flags: str) -> None:
-        self.front = self.proxy([each.endpoint for each in self.addresses], "--threads=2", *flags)
+        self.front = self.reloadable_proxy([each.endpoint for each in self.addresses], "--threads=2", *flags)
         wait_for(lambda: support.total(support.metrics(self.front.port), "gatehouse_proxy_upstream_healthy") == 3,
                  "all endpoints")
         time.sleep(1)  # the metric covers only one of the threads
@@ -93,11 +94,13 @@ class Ours(Case):
         self.assertRegex(self.assert_logs(self.front, "another history"),
                          rf"({'|'.join(each.endpoint for each in self.addresses)}).*it has .*this proxy uses")
 
-    def assert_other_is_followed_after_sighup(self) -> None:
+    def assert_other_is_followed_with_new_endpoints(self) -> None:
+        self.assert_other_is_refused()
+        self.front.process.send_signal(signal.SIGHUP)
         self.assert_other_is_refused()
         self.assertEqual(cluster.http_get(self.front.port, "/readyz")[0], 503)
         self.assertEqual(ctl(self.other, "get", "stray"), "")
-        self.front.process.send_signal(signal.SIGHUP)
+        self.front.edit_endpoints()
         wait_for(lambda: self.writes("after"), "the proxy to follow")
         self.assertIn("after", ctl(self.other, "get", "after"))
         self.assert_logs(self.front, "restored, forced or replaced")
@@ -117,7 +120,7 @@ class Ours(Case):
 
     def test_a_load_balancer_sends_new_connections_to_another_cluster(self) -> None:
         balancer = self.addresses[0]
-        self.front = self.proxy([balancer.endpoint], "--threads=2")
+        self.front = self.reloadable_proxy([balancer.endpoint], "--threads=2")
         wait_for(lambda: balancer.connections() == 2, "both threads to connect")
         clients = [self.enterContext(contextlib.closing(Rest(self.front))) for _ in range(4)]  # on both threads
 
@@ -131,19 +134,33 @@ class Ours(Case):
         self.assertIn(served(), range(1, len(clients)))
         self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
         self.own.kill()
-        self.assert_other_is_followed_after_sighup()
+        self.assert_other_is_followed_with_new_endpoints()
 
-    def test_a_load_balancer_closes_its_connections_and_leads_to_another_cluster(self) -> None:
+    def test_a_load_balancers_other_cluster_is_followed_after_an_upgrade_but_not_a_log_rotation(self) -> None:
         balancer = self.addresses[0]
-        self.front = self.proxy([balancer.endpoint])
+        log = self.scratch() / "proxy.log"
+        self.front = self.proxy([balancer.endpoint], f"--log-outputs=stderr,{log}")
         wait_for(lambda: self.writes("before"), "the proxy to serve")
-        self.front.process.send_signal(signal.SIGHUP)  # as after a rotation of the log
-        self.assert_logs(self.front, "there is no --config-file")
-        self.assertTrue(self.writes("before"))
         self.lead_to(self.other)
         self.assert_other_is_refused()
-        self.assertRegex(support.put(self.front.port, "stray", "")[1]["message"], r"[0-9a-f]{16}.*[0-9a-f]{16}.*SIGHUP")
-        self.assert_other_is_followed_after_sighup()
+        self.assertRegex(support.put(self.front.port, "stray", "")[1]["message"], r"[0-9a-f]{16}.*[0-9a-f]{16}.*restart")
+
+        log.unlink()
+        self.front.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: log.exists() and "there is no --config-file" in log.read_text(), "the log to be rotated")
+        self.assert_other_is_refused()
+        self.lead_to(self.own)
+        wait_for(lambda: self.writes("back"), "the proxy to return")
+        self.assertEqual(ctl(self.other, "get", "", "--prefix"), "")
+
+        self.lead_to(self.other)
+        self.assert_other_is_refused()
+        code, out, err = cluster.command(support.PROXY, "upgrade", self.front.process.pid)
+        self.assertEqual(code, 0, err)
+        self.addCleanup(os.kill, int(out.split()[1]), signal.SIGKILL)
+        self.front.process.wait(30)
+        wait_for(lambda: self.writes("after"), "the new process to follow")
+        self.assertIn("after", ctl(self.other, "get", "after"))
 
     def test_auto_sync_does_not_list_the_other_cluster(self) -> None:
         self.own.stop()
@@ -177,14 +194,14 @@ class Ours(Case):
         time.sleep(1)  # a Gatehouse member gives the restored data a history
         self.lead_to(self.other, self.other)
         if self.kind != cluster.OURS:  # restored with another peer URL, and therefore another cluster ID
-            self.assert_other_is_followed_after_sighup()
+            self.assert_other_is_followed_with_new_endpoints()
         wait_for(lambda: self.writes("restored"), "the proxy to follow")
         self.assertIn("restored", ctl(self.other, "get", "restored"))
 
-    def test_a_replaced_cluster_is_followed_only_after_sighup(self) -> None:
+    def test_a_replaced_cluster_is_followed_only_with_new_endpoints(self) -> None:
         self.start_proxy()
         self.lead_to(self.other, self.other, self.other)
-        self.assert_other_is_followed_after_sighup()
+        self.assert_other_is_followed_with_new_endpoints()
 
 
 class Etcd34(Ours):

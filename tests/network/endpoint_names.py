@@ -58,9 +58,27 @@ def on_new_connections(proxy, request):
     return True
 
 
+def endpoints_file(host, *others):
+    """Writes a configuration that lists NAME and these endpoints, and returns the flag for it."""
+    new = host.directory / "proxy.new"
+    new.write_text(json.dumps({"endpoints": [f"{NAME}:2379", *others]}))
+    return f"--config-file={new.rename(new.with_suffix('.yaml'))}"
+
+
+def start_reloadable_proxy(site, *flags):
+    host = site.lan.hosts[-1]
+    proxy = site.launch("proxy", host, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379", "--advertise-client-url=",
+                        f"--data-dir={site.lan.directory}/proxy", endpoints_file(host), *flags)
+    cluster.wait_for(lambda: proxy.check_alive() and cluster.Proxy.READY in proxy.log(), "the proxy to start")
+    return proxy
+
+
 def accepts_other_cluster(proxy, uses_it):
-    """A proxy stays with its cluster until it gets SIGHUP."""
+    """A proxy stays with its cluster until its endpoints change. A closed port comes and goes, so that the name keeps its connections."""
+    others = itertools.cycle((["127.0.0.1:1"], []))
+
     def told():
+        endpoints_file(proxy.host, *next(others))
         proxy.process.send_signal(signal.SIGHUP)
         return eventually(uses_it, 2)
 
@@ -142,7 +160,7 @@ def name_moves_while_the_old_cluster_runs(site):
     yield "the cluster forms", site.start() and new.all_write(), True
     old_id, new_id = (site.client(each.leader()).range("k").cluster_id for each in (site, new))
     point_name_at(site, site.hosts)
-    proxy = site.start_proxy("--threads=4", names=[NAME])
+    proxy = start_reloadable_proxy(site, "--threads=4")
     with Workload(proxy, new_id) as workload:
         cluster.wait_for(lambda: workload.all_answered_by(old_id), "answers of the old cluster")
         point_name_at(site, new.hosts)
@@ -200,7 +218,7 @@ def name_moves_to_a_cluster_with_a_member_down(site):
         for key in ("mirrored", "forwarded"):
             site.client(deployment.leader()).put(key, value)
     point_name_at(site, site.hosts)
-    proxy = site.start_proxy("--mirror=mirrored", "--mirror-by-use=false", names=[NAME])
+    proxy = start_reloadable_proxy(site, "--mirror=mirrored", "--mirror-by-use=false")
 
     def reads(key, expected, serializable):
         return on_new_connections(proxy, lambda client: client.value(key, serializable=serializable, timeout_s=2) == expected)

@@ -129,12 +129,13 @@ def name_moves_to_another_cluster_while_dns_is_slow(site):
     for host in old, new:
         site.start_member(host)
     yield "the cluster forms", site.all_write(), True
-    name = f"db.{DOMAIN}"
+    name = endpoint_names.NAME
     site.lan.serve_names({name: [old.address]})
     for member, value in zip(site.members, ("old", "new"), strict=True):
         site.client(member).put("cluster", value)
+    endpoints = f"--endpoints={name}:2379" if site.product.name == "etcd" else endpoint_names.endpoints_file(client)
     server = site.launch("proxy", client, site.product.proxy, "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379",
-                         "--advertise-client-url=", f"--data-dir={client.directory}/proxy", f"--endpoints={name}:2379")
+                         "--advertise-client-url=", f"--data-dir={client.directory}/proxy", endpoints)
     proxy = site.client(server)
 
     def reads(expected):
@@ -147,7 +148,7 @@ def name_moves_to_another_cluster_while_dns_is_slow(site):
     site.lan.serve_names({name: [new.address]})
     site.members[0].kill()
     site.members[0].spawn()
-    if site.product.name == "etcd":  # its proxy needs no signal, and would not survive one
+    if site.product.name == "etcd":  # its proxy follows any cluster
         moved = eventually(lambda: reads(b"new"), 30)
     else:
         moved = endpoint_names.accepts_other_cluster(server, lambda: reads(b"new"))

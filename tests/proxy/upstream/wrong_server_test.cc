@@ -191,7 +191,7 @@ TEST_F(WrongServer, AReplacedClusterIsFollowedOnlyOnRequest) {
   EXPECT_EQ(written(), "");
   Recorder refused;
   cluster.unary(refused, kWrite);
-  for (const char* part : {"history 0000000000000001", "history 0000000000000002", "SIGHUP"}) {
+  for (const char* part : {"history 0000000000000001", "history 0000000000000002", "restart"}) {
     EXPECT_NE(refused.status().find(part), std::string::npos) << refused.status();
   }
   expect_to_follow_on_request();

@@ -196,7 +196,7 @@ class ChangeoverClient final : public Client {
 };
 
 // The former cluster keeps running, and the loops lose their connections to it one by one.
-template <bool kSignalsEarly>
+template <bool kRedirectsEarly>
 void name_moves_to_another_cluster(Deployment& deployment) {
   World& world = deployment.world();
   const OtherCluster other(deployment);
@@ -219,15 +219,15 @@ void name_moves_to_another_cluster(Deployment& deployment) {
   const uint64_t moved_ms = world.kernel.now_ms();
   for (int resets = 0; resets < 100 && !changeover->changed; ++resets) {
     sockets.reset_any_connection(proxy.host(), deployment.any_member().host());
-    if (kSignalsEarly) deployment.signal_proxies();
+    if (kRedirectsEarly) deployment.redirect_proxies();
     deployment.wait(world.kernel.between(0, 200));
   }
-  if (kSignalsEarly) {
+  if (kRedirectsEarly) {
     deployment.wait(1000);
   } else if (changeover->changed) {
     world.kernel.fail_safety("a proxy changed to an unrelated cluster");
   }
-  deployment.signal_proxies();
+  deployment.redirect_proxies();
   for (const MemberHost& member : world.members) sockets.reset_connections(member.host());
   deployment.require("every client to reach the new cluster", [&] {
     return std::ranges::all_of(clients, [&](Client* each) { return each->recovered(moved_ms); });
@@ -345,7 +345,7 @@ void restore_without_one_host(Deployment& deployment) {
                        [&] { return member->ready() && member->history_id() != 0; });
   }
   world.kernel.sockets().heal();
-  deployment.signal_proxies();
+  deployment.redirect_proxies();
   deployment.wait(2500);
   deployment.await_clients();
 }
@@ -387,7 +387,7 @@ AddressIncident choose_address_incident(uint64_t number) {
       {"restored copy at one address of a shared name",
        restored_copy_at_one_address,
        {.lease_ttl_s = 10, .members = 3, .sole_endpoint = kSharedName}},
-      {"name moves to another cluster, with early signals",
+      {"name moves to another cluster, with early edits of the endpoints",
        name_moves_to_another_cluster<true>,
        {.members = 3, .sole_endpoint = kSharedName, .proxy_flag = "--threads=4"}},
   };

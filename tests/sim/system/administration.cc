@@ -52,7 +52,7 @@ void Deployment::restore(const std::string& backup, int64_t revision, bool new_t
   kernel_.note("restore", 0, static_cast<uint64_t>(revision), new_token);
   if (new_token) token_ += "+";
   // A cluster that has grown has the ID of its founder's configuration.
-  if (new_token || options_.grown) signal_proxies();
+  if (new_token || options_.grown) redirect_proxies();
   for (MemberHost& member : world_.members) {
     member.replace_disk(restore_backup(backup, member.name(), initial_cluster_, token_,
                                        bump != 0 ? revision + bump : 0));

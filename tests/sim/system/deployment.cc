@@ -189,9 +189,9 @@ bool Deployment::wait_until(uint64_t limit_ms, const std::function<bool()>& cond
     if (kernel_.failure()) return false;
     if (condition()) return true;
     if (kernel_.now_ms() >= end_ms) return false;
-    if (kernel_.now_ms() >= next_signal_ms_) {
-      next_signal_ms_ = kernel_.now_ms() + 1000;
-      for (ProxyHost& proxy : world_.proxies) proxy.choose_again();
+    if (kernel_.now_ms() >= next_redirect_ms_) {
+      next_redirect_ms_ = kernel_.now_ms() + 1000;
+      for (ProxyHost& proxy : world_.proxies) proxy.set_endpoints_again();
     }
     kernel_.run_for(std::min(kPollMs, end_ms - kernel_.now_ms()));
   }

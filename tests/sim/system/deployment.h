@@ -104,8 +104,8 @@ class Deployment {
   // All members are stopped. With `new_token` the cluster gets another id.
   void restore(const std::string& backup, int64_t revision, bool new_token, int64_t bump = 0);
   // Proxies do not follow a restore that has neither their cluster ID nor a known parent. From now
-  // on, the operator sends them SIGHUP once a second, because some may be cut off at first.
-  void signal_proxies() { next_signal_ms_ = kernel_.now_ms(); }
+  // on, the operator sets their endpoints once a second, because some may be cut off at first.
+  void redirect_proxies() { next_redirect_ms_ = kernel_.now_ms(); }
   // Tells the clients' checks that the cluster has discarded everything after `revision`.
   void begin_epoch(int64_t revision, const std::set<HostId>& mirrored);
   // Wipes all other members, and adds them to the cluster of this one in turn.
@@ -158,7 +158,7 @@ class Deployment {
   bool ever_damaged_ = false;
   bool damaged_ = false;  // since the backup was last checked
   uint64_t backup_trusted_from_ms_ = 0;
-  uint64_t next_signal_ms_ = kNever;
+  uint64_t next_redirect_ms_ = kNever;
   std::map<size_t, uint64_t> history_ids_;  // by epoch of the ledger
   Disk first_copy_;
   const MemberHost* may_exit_ = nullptr;

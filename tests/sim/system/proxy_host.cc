@@ -148,9 +148,13 @@ void ProxyHost::stop(bool crash) {
   disk_ = disk_->crash(kernel_.entropy().next(), crash ? 0.5 : 1);
 }
 
-void ProxyHost::choose_again() {
+void ProxyHost::set_endpoints_again() {
   if (!running()) return;
-  process_->loop.post([node = process_->node] { node->choose_clusters_again(); });
+  process_->loop.post(
+      [node = process_->node, options = parse_flags<proxy::Options>(proxy::parse_options, flags_)] {
+        const Status status = node->change_endpoints("", options);
+        CHECK_MSG(status.ok(), status.to_string());
+      });
 }
 
 size_t ProxyHost::mirror_watchers() const {

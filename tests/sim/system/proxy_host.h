@@ -46,8 +46,9 @@ class ProxyHost {
   void start();
   // Unless it crashes, the proxy writes its mirrors to disk first.
   void stop(bool crash);
-  // What SIGHUP does to the choice of a cluster. Does nothing unless it is running.
-  void choose_again();
+  // As after an edit of `endpoints` that keeps the addresses, which lets it choose another cluster.
+  // Does nothing unless it is running.
+  void set_endpoints_again();
   bool running() const { return process_ != nullptr; }
 
   // How many watchers are served from mirrors.
