@@ -13,6 +13,7 @@
 #include "ctl/client/proxy_probe.h"
 #include "ctl/client/tls.h"
 #include "etcd/errors.h"
+#include "etcd/go_client.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -110,6 +111,10 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     if (limit_ms != 0) late_timer_.arm(std::min(kLateMs, limit_ms / 2));
     wire::CallOptions options;
     options.metadata = plan_.metadata;
+    // A proxy that reaches no member then returns the call, so that it can go to another endpoint.
+    if (plan_.unary && loop_.endpoints_.size() > 1) {
+      options.metadata.emplace_back(etcd::kClientApiVersionKey, "3.7");
+    }
     options.deadline_ms = deadline_ms_;
     options.max_silence_ms = plan_.max_silence_ms;
     options.max_receive_bytes = plan_.max_receive_bytes;
@@ -149,8 +154,10 @@ class Connections::Loop::Running final : private wire::ClientHandler {
 
   void on_finish(const wire::CallResult& result) override {
     const Status status = result.status;
-    const bool lost =
-        result.executed == wire::Executed::kNo && status.code() == StatusCode::kUnavailable;
+    handed_back_ = etcd::kNoConnection.matches(status);
+    if (handed_back_) on_late();
+    const bool lost = (handed_back_ || result.executed == wire::Executed::kNo) &&
+                      status.code() == StatusCode::kUnavailable;
     const bool learner = etcd::errors::kNotForLearner.matches(status);
     if (learner) learners_.push_back(endpoint_);
     if (!answered_ && (lost || (learner && learners_.size() < loop_.endpoints_.size()))) {
@@ -159,11 +166,8 @@ class Connections::Loop::Running final : private wire::ClientHandler {
       return;
     }
     const Endpoint& endpoint = loop_.endpoints_[endpoint_];
-    if (status.code() == StatusCode::kDeadlineExceeded && !answered_ && endpoint.proxy_probe &&
-        !endpoint.proxy_probe->reason().empty()) {
-      return loop_.end(
-          call_, Status(status.code(), "context deadline exceeded: the proxy " + endpoint.text +
-                                           " is not ready: " + endpoint.proxy_probe->reason()));
+    if (status.code() == StatusCode::kDeadlineExceeded && !answered_ && end_if_proxy_not_ready()) {
+      return;
     }
     if (status.code() != StatusCode::kDeadlineExceeded || result.executed == wire::Executed::kYes) {
       return loop_.end(call_, status);
@@ -174,6 +178,16 @@ class Connections::Loop::Running final : private wire::ClientHandler {
     const std::string why =
         result.executed == wire::Executed::kNo ? loop_.reasons() : ": " + endpoint.text + silent;
     loop_.end(call_, Status(status.code(), "context deadline exceeded" + why));
+  }
+
+  // For a call whose time is up.
+  bool end_if_proxy_not_ready() {
+    const Endpoint& endpoint = loop_.endpoints_[endpoint_];
+    if (!endpoint.proxy_probe || endpoint.proxy_probe->reason().empty()) return false;
+    loop_.end(call_, Status(StatusCode::kDeadlineExceeded,
+                            "context deadline exceeded: the proxy " + endpoint.text +
+                                " is not ready: " + endpoint.proxy_probe->reason()));
+    return true;
   }
 
   void on_late() {
@@ -200,6 +214,7 @@ class Connections::Loop::Running final : private wire::ClientHandler {
 
   void on_timer() {
     if (give_up_ms_ && network_loop().now_ms() >= *give_up_ms_) {
+      if (handed_back_ && end_if_proxy_not_ready()) return;
       loop_.end(call_, Status(StatusCode::kDeadlineExceeded,
                               "context deadline exceeded" + loop_.reasons()));
       return;
@@ -225,6 +240,7 @@ class Connections::Loop::Running final : private wire::ClientHandler {
   std::vector<std::string> kept_;  // what was sent, until the call cannot go elsewhere
   bool half_closed_ = false;
   bool answered_ = false;
+  bool handed_back_ = false;  // by the last endpoint, a proxy that reaches no member
   bool paused_ = false;
   env::Timer timer_;  // while it waits for an endpoint
   env::Timer late_timer_{network_loop(), [this] { on_late(); }};

@@ -7,6 +7,7 @@
 #include "common/codec/varint.h"
 #include "common/rpc/response_writer.h"
 #include "etcd/client/methods.h"
+#include "etcd/go_client.h"
 #include "etcd/usage/forwarded.h"
 
 namespace gatehouse::services {
@@ -39,7 +40,9 @@ Misses::Misses(upstream::Upstream& upstream, std::string_view path, UpstreamLimi
 Misses::~Misses() { CHECK(flights_.empty()); }
 
 bool Misses::ask(rpc::Metadata metadata, std::string_view request, bool may_join, Waiter& waiter) {
-  if (waiter.wait_for_ready() && waiter.deadline_ms() && upstream_.holds_calls()) {
+  // How long a call is held depends on its deadline, and for a Go client on its earlier attempts.
+  if (waiter.wait_for_ready() && upstream_.holds_calls() &&
+      (waiter.deadline_ms() || etcd::is_from_go_client(metadata))) {
     return join(unique_key(), std::move(metadata), request, may_join, waiter, waiter.deadline_ms());
   }
   std::string key = waiter.accepts_large() ? "L" : "W";

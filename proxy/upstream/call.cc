@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <utility>
 
 #include "etcd/client/methods.h"
 #include "etcd/errors.h"
+#include "etcd/go_client.h"
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/usage/forwarded.h"
@@ -43,15 +45,7 @@ bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
 Call::Held::Held(Call& call)
     : list(call.upstream_.held_),
       entry(list.insert(list.end(), &call)),
-      timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {
-  if (!call.options_.wait_for_ready || !call.options_.deadline_ms) return;
-  if (call.rpc_ == nullptr || !call.rpc_->client_retries) return;
-  if (!rpc::find(call.options_.metadata, "client-api-version"))
-    return;  // only etcd's client sends it
-  const uint64_t deadline_ms = *call.options_.deadline_ms;
-  const uint64_t left_ms = deadline_ms - std::min(deadline_ms, call.upstream_.executor().now_ms());
-  give_up_ms = deadline_ms - std::min(left_ms / 4, kRetryMarginMs);
-}
+      timer(call.upstream_.executor(), [&call] { call.on_hold_timer(); }) {}
 
 Call::Queued::Queued(Call& call, size_t bytes)
     : deadline(call.upstream_.executor(), [&call] { call.refuse(deadline_exceeded()); }),
@@ -118,16 +112,51 @@ bool Call::hold() {
     wake();
     return true;
   }
-  if (held_->give_up_ms <= now_ms) held_->refusal = upstream_.why_unreachable();
-  held_->timer.arm(std::min(hold_ms, std::clamp(held_->give_up_ms, now_ms, deadline_ms) - now_ms));
+  if (!hand_back_ms_ && can_hand_back()) {
+    hand_back_ms_ = schedule_hand_back(upstream_.is_connecting());
+  }
+  const uint64_t give_up_ms = hand_back_ms_ && can_hand_back() ? *hand_back_ms_ : UINT64_MAX;
+  if (give_up_ms <= now_ms) held_->refusal = upstream_.why_unreachable();
+  held_->timer.arm(std::min(hold_ms, std::clamp(give_up_ms, now_ms, deadline_ms) - now_ms));
   return true;
+}
+
+bool Call::can_hand_back() const {
+  // The steps of a lock that the proxy takes for a client are unary RPCs too, but count as streams.
+  if (rpc_ == nullptr || rpc_->kind != etcd::RpcKind::kUnary || (kind_.stream && !rpc_->waits)) {
+    return false;
+  }
+  return options_.wait_for_ready && !sent_.empty() && etcd::is_from_go_client(options_.metadata) &&
+         (rpc_->client_retries || executed_before_ == rpc::Executed::kNo);
+}
+
+uint64_t Call::schedule_hand_back(bool connecting) {
+  size_t fingerprint = 0;
+  for (const std::string_view part : {client(), path_, std::string_view(sent_.front())}) {
+    fingerprint = fingerprint * 31 + std::hash<std::string_view>()(part);
+  }
+  return upstream_.hand_backs_.due_ms({fingerprint, options_.deadline_ms, connecting},
+                                      upstream_.executor().now_ms());
+}
+
+void Call::report(rpc::CallResult result) {
+  // A read is repeated whatever the text, so it keeps the one that names the cause.
+  if (result.status.code() == StatusCode::kUnavailable && result.executed == rpc::Executed::kNo &&
+      can_hand_back() && !rpc_->client_retries) {
+    // A call that may not wait is handed back only while it is new, and then learns the cause.
+    const bool handed_back =
+        hand_back_ms_ || (!upstream_.usable() && schedule_hand_back(/*connecting=*/false) <=
+                                                     upstream_.executor().now_ms());
+    if (handed_back) result.status = etcd::kNoConnection.status();
+  }
+  handler_.on_finish(result);
 }
 
 void Call::on_hold_timer() {
   if (!held_->refusal.ok()) {
-    const rpc::CallResult result{held_->refusal, {}, executed_before_};
+    rpc::CallResult result{held_->refusal, {}, executed_before_};
     held_.reset();
-    return handler_.on_finish(result);  // may destroy this
+    return report(std::move(result));  // may destroy this
   }
   if (hold()) return;
   tried_.clear();
@@ -448,7 +477,7 @@ void Call::fail(rpc::CallResult result) {
     // The services resume a stream only if it has reached a member, on any of its attempts.
     result.executed = executed_before_;
   }
-  handler_.on_finish(result);
+  report(std::move(result));
 }
 
 bool Call::repeat(bool usable_only) {

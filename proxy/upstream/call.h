@@ -2,7 +2,8 @@
 //
 // While it has no attempt, it is held: until the members have reported their histories, or during an
 // outage (outage.h). A write is held only if no member can have received it. Before its first
-// attempt, a client's call may also have to wait for its turn (call_queue.h).
+// attempt, a client's call may also have to wait for its turn (call_queue.h). A Go client gets
+// a held call back, so that it can try another proxy (hand_backs.h).
 //
 // A write that has been sent stays where it is. An early error would not stop it, and it could then
 // take effect after its client's next write.
@@ -35,10 +36,6 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   // A held call takes this much optional client memory besides its messages and metadata. That
   // bounds the number and the size of held calls: one that finds no room does not wait.
   static constexpr size_t kHeldBytes = 2048;
-
-  // A held read that etcd's Go client retries fails with a quarter of its time left, or this much,
-  // so that the client can use another proxy if it has one.
-  static constexpr uint64_t kRetryMarginMs = 1000;
 
   // A call gives up its place in the queue once its client has delayed the response by this much.
   static constexpr uint64_t kMaxPauseUs = 250'000;
@@ -92,7 +89,6 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
     const std::list<Call*>::iterator entry;
     env::Timer timer;
     client_memory::OptionalHold memory;
-    uint64_t give_up_ms = UINT64_MAX;
     Status refusal;  // if not OK, the call is held only to fail in a later turn
   };
 
@@ -116,6 +112,11 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   bool hold();
   void on_hold_timer();
   size_t held_bytes() const;
+  // Its client would repeat it, and that is safe.
+  bool can_hand_back() const;
+  uint64_t schedule_hand_back(bool connecting);
+  // Reports an error, in the form that makes the client repeat the call if it is handed back.
+  void report(rpc::CallResult result);
   // Fails the call in the next turn.
   void refuse(Status why);
   void dispatch();
@@ -160,6 +161,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   Endpoint* endpoint_ = nullptr;  // lives as long as it has calls
   std::unique_ptr<rpc::ClientCall> attempt_;
   std::unique_ptr<Held> held_;
+  std::optional<uint64_t> hand_back_ms_;  // set when it is first held, if it can be handed back
   std::unique_ptr<Queued> queued_;
   enum class Turn : uint8_t {
     kAwaitsRequest,  // which shows what the call asks of the members

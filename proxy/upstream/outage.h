@@ -1,7 +1,7 @@
 // Outage: the time during which gRPC clients do not notice that no member is reachable.
 //
-// etcd's clients wait for a connection, but do not retry a write. The wait is counted from the
-// start of the outage and not per call, so that a client with several proxies can move on.
+// etcd's clients wait for a connection, but do not retry a write that has failed. The wait is counted
+// from the start of the outage and not per call. hand_backs.h lets a Go client try other proxies.
 #pragma once
 
 #include <algorithm>

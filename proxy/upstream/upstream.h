@@ -26,6 +26,7 @@
 #include "common/rpc/subchannel.h"
 #include "proxy/upstream/call_queue.h"
 #include "proxy/upstream/endpoint_table.h"
+#include "proxy/upstream/hand_backs.h"
 #include "proxy/upstream/lag_monitor.h"
 #include "proxy/upstream/load.h"
 #include "proxy/upstream/member_status.h"
@@ -78,7 +79,7 @@ struct Options {
   uint32_t max_calls = 0;  // unary calls in flight per endpoint, on all loops; 0: any number
   uint64_t probe_interval_ms = 2000;
   uint64_t probe_timeout_ms = 2000;  // for a member that has been answering promptly
-  uint64_t outage_wait_ms = 15'000;  // see outage.h; 0: off
+  uint64_t outage_wait_ms = 15'000;  // see outage.h; 0: off. The proxy sets it from --outage-wait
   size_t namespace_bytes = 0;        // with which the keys of all clients begin
   uint64_t clock_offset_us = 0;      // see CallQueue
   // Whether that address speaks TLS is part of it.
@@ -285,6 +286,7 @@ class Upstream final : private env::TurnEndHook {
   uint64_t first_clean_connection_ = 0;
   Outage outage_{options_.outage_wait_ms};
   std::list<Call*> held_;
+  HandBacks hand_backs_;
   CallQueue queue_{executor_, options_.clock_offset_us, logger_, metrics_};
   env::Timer follow_timer_{executor_, [this] { follow_list(); }};
   env::Timer first_choice_timer_{executor_, [this] { change_list([](EndpointList&) {}); }};

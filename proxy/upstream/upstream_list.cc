@@ -68,7 +68,10 @@ void Upstream::follow_list() {
   }
 
   update_outage();
-  if (usable()) outage_.on_serving(now);
+  if (usable()) {
+    outage_.on_serving(now);
+    hand_backs_.clear();
+  }
   if (!held_.empty() && !holds_calls()) {
     for (Call* call : held_) call->wake();
   }

@@ -60,8 +60,7 @@ class Causes(support.Case):
             (secure.client_url, [f"--cacert={other.ca}", *identity], "unknown authority.*--cacert"),
             (secure.client_url, [trust], "--cert and --key"),
             (secure.client_url, [trust, f"--cert={other.cert}", f"--key={other.key}"], "--cert and --key")]
-        # The long wait keeps a slow machine within the time in which calls are held.
-        proxies = [self.proxy([endpoint], "--outage-wait=1h", *flags) for endpoint, flags, _ in mistakes]
+        proxies = [self.proxy([endpoint], *flags) for endpoint, flags, _ in mistakes]
         with concurrent.futures.ThreadPoolExecutor(len(proxies)) as pool:
             list(pool.map(self.check_cause, proxies, [f"({cause})" for _, _, cause in mistakes]))
 

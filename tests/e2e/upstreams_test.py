@@ -10,6 +10,7 @@ from tests.lib import cluster, etcd_grpc
 from tests.lib.cluster import OURS, EtcdCluster, wait_for
 from tests.lib.etcd_grpc import grpc, message
 from tests.lib.etcd_rest import post, request
+from tests.lib.go_cases import needs_go
 from tests.lib.mirrors import attract
 
 
@@ -87,6 +88,50 @@ class Upstreams(support.Case):
             wait_for(lambda: re.search(rb'"held_calls": ?1', request(waiting, "GET", "/debug/queues").data), "the put to wait")
             member.start()
             self.assertEqual(put.communicate()[0], "OK\n")
+
+    def cut_off_proxy(self):
+        proxy = self.proxy([f"127.0.0.1:{cluster.free_port()}"])
+        self.assert_logs(proxy, "cannot connect to a member")
+        return proxy
+
+    def go_client(self):
+        code, directory, err = cluster.command(cluster.ROOT / "tests/clients/build_go", timeout_s=200)
+        if code == cluster.SKIPPED:
+            self.skipTest("no Go for etcd's client")
+        self.assertEqual(code, 0, err)
+        return f"{directory.strip()}/go-client", "--put-and-get"
+
+    def test_the_tools_leave_a_proxy_that_reaches_no_member(self):
+        members = self.enterContext(EtcdCluster(1, kind=OURS))
+        cut_off = self.cut_off_proxy().endpoint
+        both = f"{cut_off},{self.proxy(members.endpoints).endpoint}"
+        for program in (cluster.GATEHOUSECTL, None):
+            for words in [("put", "k", "v"), ("get", "k")] * 8:
+                code, _, err = cluster.try_ctl(both, *words, program=program)
+                self.assertEqual(code, 0, err)
+        self.assertEqual(post(members.leader(), "/v3/kv/range", {"key": "aw=="})["kvs"][0]["version"], "16")
+        neither = f"{cut_off},{self.cut_off_proxy().endpoint}"
+        for words in (("put", "k", "v"), ("get", "k")):
+            self.assertIn("connection refused", cluster.try_ctl(neither, "--command-timeout=1s", *words, program=cluster.GATEHOUSECTL)[2])
+
+    @needs_go
+    def test_a_go_client_leaves_a_proxy_that_reaches_no_member(self):
+        members = self.enterContext(EtcdCluster(1, kind=OURS))
+        endpoints = f"{self.cut_off_proxy().endpoint},{self.proxy(members.endpoints).endpoint}"
+        code, out, _ = cluster.command(*self.go_client(), endpoints, timeout_s=20)
+        self.assertEqual(code, 0, out)
+
+    @needs_go
+    def test_a_go_client_with_one_proxy_waits_out_an_outage(self):
+        members = self.enterContext(EtcdCluster(1, kind=OURS))
+        proxy, member = self.proxy(members.endpoints), members.leader()
+        member.kill()
+        self.assert_logs(proxy, "cannot connect to a member")
+        client = self.daemon(*self.go_client(), proxy.endpoint, name="client")
+        with self.assertRaises(subprocess.TimeoutExpired):
+            client.process.wait(6)  # its 100 attempts would last for 2.5 s if none were held
+        member.start()
+        self.assertEqual(client.process.wait(30), 0, client.log())
 
 
 if __name__ == "__main__":

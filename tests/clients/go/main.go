@@ -3,6 +3,7 @@
 //
 //	go-client HOST:PORT
 //	go-client HOST:PORT TARGET    prints the addresses that etcd's gRPC naming finds for the target, and does no more
+//	go-client --put-and-get HOST:PORT,...    see outage.go
 package main
 
 import (
@@ -258,6 +259,10 @@ func (s session) printEndpoints(target string) {
 }
 
 func main() {
+	if os.Args[1] == "--put-and-get" {
+		putAndGet(os.Args[2])
+		return
+	}
 	endpoint := os.Args[1]
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

@@ -96,42 +96,82 @@ TEST_F(DuringAnOutage, AQuietCallOutlastsSilences) {
   }
 }
 
-TEST_F(DuringAnOutage, AReadFailsInTimeForAnotherProxy) {
+struct GoClientInAnOutage : DuringAnOutage {
+  static constexpr char kHandedBack[] = "Unavailable: there is no connection available";
+
+  // Repeats each call as a Go client with one endpoint does, for this long. Returns the last attempts.
+  std::vector<Recorder*> repeat_for(uint64_t ms,
+                                    const std::vector<std::function<Recorder&()>>& starts) {
+    std::vector<Recorder*> last;
+    for (const auto& start : starts) last.push_back(&start());
+    std::vector<int> attempts(starts.size(), 1);
+    for (uint64_t passed = 0; passed < ms; passed += 25) {
+      rig.sim.advance(25);
+      for (size_t i = 0; i < starts.size(); ++i) {
+        const bool again = last[i]->status() == kHandedBack ||
+                           last[i]->status().contains("no member is reachable");
+        if (again && attempts[i]++ < 100) last[i] = &starts[i]();
+      }
+    }
+    return last;
+  }
+  Recorder& go_get(const std::string& key) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    return unary(*proxied, client::kRange.path, request.SerializeAsString(), go);
+  }
+
+  const rpc::CallOptions go{.metadata = {{"client-api-version", "3.7"}}};
+};
+
+TEST_F(GoClientInAnOutage, ItGetsItsCallsBackAtOnceAndOtherClientsDoNot) {
   stop_member();
-  const rpc::CallOptions options{.metadata = {{"client-api-version", "3.7"}},
-                                 .deadline_ms = rig.sim.now_ms() + 5000};
-  const Recorder& other_client =
-      unary(*proxied, client::kRange.path, client::prefix_request("k").SerializeAsString(),
-            {.deadline_ms = options.deadline_ms});
-  const Recorder& read = unary(*proxied, client::kRange.path,
-                               client::prefix_request("k").SerializeAsString(), options);
-  const Recorder& write = put(*proxied, options);
-  rig.sim.advance(3900);
-  EXPECT_FALSE(read.finished());
-  rig.sim.advance(200);
+  const Recorder& read = go_get("k");
+  const Recorder& write = put(*proxied, go);
+  const Recorder& login = unary(*proxied, client::kAuthenticate.path, "", go);
+  const Recorder& lock = unary(*proxied, "/v3lockpb.Lock/Lock", "", go);
+  const Recorder& watcher = stream(*proxied, client::kWatch.path, {watch("w")}, go);
+  const Recorder& other_client = put(*proxied);
+  rig.sim.advance(10);
   EXPECT_EQ(read.status(),
             "Unavailable: gatehouse-proxy: no member is reachable: dial m1:1: connection refused");
-  EXPECT_FALSE(write.finished());
+  for (const Recorder* each : {&write, &login, &lock}) EXPECT_EQ(each->status(), kHandedBack);
+  rig.sim.advance(5000);
+  EXPECT_FALSE(watcher.finished());
   EXPECT_FALSE(other_client.finished());
   proxy->upstream.end_outage_wait();
   rig.sim.advance(10);
-  EXPECT_EQ(write.code(), StatusCode::kUnavailable);
+  EXPECT_EQ(other_client.code(), StatusCode::kUnavailable);
+  start_member();
+  EXPECT_EQ(member.revision, 1);
 }
 
-TEST_F(DuringAnOutage, WhatTheGoClientDoesNotRetryWaitsUntilItsDeadline) {
-  for (const std::string_view path :
-       {"/etcdserverpb.Auth/Authenticate", "/etcdserverpb.Auth/AuthStatus",
-        "/v3electionpb.Election/Leader"}) {
-    stop_member();
-    const Recorder& call = unary(
-        *proxied, path, "",
-        {.metadata = {{"client-api-version", "3.7"}}, .deadline_ms = rig.sim.now_ms() + 5000});
-    rig.sim.advance(4900);
-    EXPECT_FALSE(call.finished()) << path << ": " << call.status();
-    rig.sim.advance(200);
-    EXPECT_EQ(call.code(), StatusCode::kDeadlineExceeded) << path;
-    start_member();
-  }
+TEST_F(GoClientInAnOutage, WithOneProxyItWaitsForTheMember) {
+  stop_member();
+  const auto write = [&]() -> Recorder& { return put(*proxied, go); };
+  const auto read = [&]() -> Recorder& { return go_get("k"); };
+  const auto mirrored = [&]() -> Recorder& { return go_get("/m/k"); };
+  const std::vector<Recorder*> last = repeat_for(11'000, {write, write, read, read, mirrored});
+  EXPECT_LT(calls.size(), 25 * last.size());
+  start_member();
+  for (const Recorder* each : last) EXPECT_EQ(each->code(), StatusCode::kOk) << each->status();
+  EXPECT_EQ(member.revision, 3);
+}
+
+TEST_F(GoClientInAnOutage, AWriteThatAMemberMayHaveReceivedIsNotHandedBack) {
+  const Recorder& write = put(*proxied, go);
+  rig.sim.advance(10);
+  stop_member();
+  EXPECT_EQ(write.code(), StatusCode::kUnavailable);
+  EXPECT_NE(write.status(), kHandedBack);
+}
+
+TEST_F(GoClientInAnOutage, AfterTheWaitAWriteMayStillMoveAndThenLearnsTheCause) {
+  stop_member();
+  rig.sim.advance(20'000);
+  const Recorder& last = *repeat_for(500, {[&]() -> Recorder& { return put(*proxied, go); }})[0];
+  EXPECT_EQ(calls.front().status(), kHandedBack);
+  EXPECT_TRUE(last.status().contains("connection refused")) << last.status();
 }
 
 TEST_F(DuringAnOutage, ASlowResumptionNeitherEndsNorMirrorsAWatch) {
