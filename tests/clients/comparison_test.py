@@ -8,6 +8,7 @@ the same fault hits both.
 
 import argparse
 import contextlib
+import dataclasses
 import pathlib
 import random
 import shutil
@@ -181,9 +182,17 @@ def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) ->
     return None
 
 
+def on_etcd(release: str, case: Case) -> Case:
+    has_leases = case.workload == "lease" or "keep-alive" in case.workload
+    items = min(case.items, comparison_cases.LEASES_AT_ETCD) if has_leases else case.items
+    return dataclasses.replace(case, members=release, items=items)
+
+
 def run_cases(options: argparse.Namespace, directory: pathlib.Path, _: contextlib.ExitStack) -> list[str]:
     drawn = [case for case in comparison_cases.draw(options.seed, options.draw) if case not in FIXED.values()]
     cases = options.cases or [*FIXED.values(), *drawn]
+    if options.etcd:
+        cases = list(filter(comparison_cases.comparable, dict.fromkeys(on_etcd(options.etcd, case) for case in cases)))
     # Small cases mostly wait, but a large one can keep a core busy.
     with ThreadPoolExecutor(options.jobs) as small, ThreadPoolExecutor(options.jobs) as large:
         verdicts = [(large if case.items >= 1000 else small).submit(compare, case, options, directory / f"case-{number}")
@@ -196,5 +205,7 @@ if __name__ == "__main__":
     parser.add_argument("cases", nargs="*", type=comparison_cases.parse, metavar="CASE",
                         help=f"run only these: a case as printed, such as txn,items=1000,fault=reset, or {', '.join(FIXED)}")
     parser.add_argument("--draw", type=int, default=84, help="the number of drawn cases (default: %(default)s)")
+    parser.add_argument("--etcd", choices=[kind for kind in cluster.KINDS if kind != cluster.OURS],
+                        help="run all cases on this release, except those that are not comparable on etcd")
     parser.add_argument("--jobs", type=int, default=2, help="concurrent large cases, and as many small ones (default: %(default)s)")
     support.main(run_cases, parser.parse_args())

@@ -113,7 +113,8 @@ def oracle_bin():
 
 
 ETCD_34, ETCD_36, ETCD_37, OURS = "etcd-3.4", "etcd-3.6", "etcd-3.7", "ours"
-KINDS = (ETCD_34, ETCD_36, ETCD_37, OURS)
+ETCD_354 = "etcd-3.5.4"  # no stage builds it
+KINDS = (ETCD_34, ETCD_354, ETCD_36, ETCD_37, OURS)
 SKIPPED = 77  # the exit code by which a test says that it could not run here
 
 
@@ -141,7 +142,7 @@ def server_binary(kind):
     GATEHOUSE_MEMBER if set, else that of the release build."""
     if kind == ETCD_34:
         return oracle_bin() / "etcd"
-    if kind in (ETCD_36, ETCD_37):
+    if kind in (ETCD_354, ETCD_36, ETCD_37):
         return oracle_go_bin(kind.removeprefix("etcd-")) / "etcd"
     given = pathlib.Path(_our_member() if kind == OURS else kind).resolve()
     if not given.exists():
