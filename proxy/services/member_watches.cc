@@ -108,6 +108,7 @@ void MemberWatches::send_creation(Creation& creation) {
 
 void MemberWatches::close() {
   resumption_.cancel();
+  rewind_check_.clear();
   cancelling_.reset();
   metrics_.member_watchers.sub(static_cast<int64_t>(watchers_.size()));
   watchers_.clear();
@@ -127,6 +128,7 @@ MemberWatches::Watched& MemberWatches::add(Watched watched) {
 void MemberWatches::attach(Watched& watched, const Attachment& attachment) {
   watched.attachment = attachment;
   watched.reported = true;
+  watched.reached = std::max(watched.reached, attachment.created_at);
   watched.cluster_id = header_.cluster_id;
   accepted_[attachment.member_id] = &watched;
 }
@@ -140,6 +142,7 @@ void MemberWatches::remove(int64_t id) {
   const Watched& watched = watchers_.at(id);
   if (watched.attachment.accepted) accepted_.erase(watched.attachment.member_id);
   watchers_.erase(id);
+  rewind_check_.remove(id);
   metrics_.member_watchers.sub();
 }
 
@@ -149,11 +152,12 @@ void MemberWatches::create(const WatchCreate& request) {
 }
 
 void MemberWatches::take_over(const WatchCreate& request, int64_t id, int64_t next,
-                              uint64_t history_id, uint64_t cluster_id) {
+                              uint64_t history_id, uint64_t cluster_id, int64_t reached) {
   open();
   resume(add({.id = id,
               .request = request,
               .next = next,
+              .reached = reached,
               .history_id = history_id,
               .cluster_id = cluster_id}));
 }
@@ -177,7 +181,7 @@ void MemberWatches::cancel_now(int64_t id) {
 bool MemberWatches::movable(int64_t id) const {
   const Watched& watched = watchers_.at(id);
   return watched.attachment.accepted && watched.attachment.live && cancelling_ != id &&
-         !watched.partial;
+         !watched.partial && !watched.diverged && !rewind_check_.contains(id);
 }
 
 void MemberWatches::give_up(int64_t id) {
@@ -228,7 +232,8 @@ void MemberWatches::on_replacement(const Creation& creation, const WatchResponse
   if (head.canceled) return;
   Watched* const old = find_accepted(creation.replaces);
   const int64_t next = creation.watched.next;
-  if (old == nullptr || cancelling_ == old->id || old->next != next || head.revision + 1 != next) {
+  if (old == nullptr || cancelling_ == old->id || old->diverged || old->next != next ||
+      head.revision + 1 != next) {
     return call_->send(encode_cancel(head.watch_id));
   }
   accepted_.erase(creation.replaces);
@@ -338,10 +343,21 @@ void MemberWatches::on_resumed(const Creation& creation, int64_t requested_id,
   if (head.canceled) return end(id, as_end_of(response, id));
   Watched& watched = watchers_.at(id);
   if (!watched.diverged && !etcd::histories_differ(watched.cluster_id, header_.cluster_id)) {
+    const bool at_start = watched.next == watched.request.start;
+    const int64_t seen = at_start ? std::min(watched.next - 1, watched.reached) : watched.next - 1;
+    if (head.revision < seen) rewind_check_.add(id, seen, watched.request.key);
     return attach(watched, creation.watched.attachment);
   }
   call_->send(encode_cancel(head.watch_id));
   end(id, as_history_change(response, id));
+}
+
+// The member's response ends the watcher, so that the end does not interrupt another response.
+void MemberWatches::on_rewound(int64_t id) {
+  Watched& watched = watchers_.at(id);
+  if (cancelling_ == id) return;
+  watched.diverged = true;
+  if (watched.attachment.accepted) call_->send(encode_cancel(watched.attachment.member_id));
 }
 
 void MemberWatches::end(int64_t id, std::string_view response) {
@@ -396,7 +412,7 @@ void MemberWatches::on_message(std::string_view response) {
     Watched& watched = *found;
     const int64_t id = watched.id;
     if (head.canceled) {
-      end(id, with_watch_id(response, id));
+      end(id, watched.diverged ? as_history_change(response, id) : with_watch_id(response, id));
     } else if (head.events) {
       const int64_t next = visit_events(response, [this](std::string_view key, int64_t revision) {
         owner_.on_member_event(key, revision);

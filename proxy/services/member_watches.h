@@ -5,7 +5,8 @@
 // is lost or repeated. The client's stream ends if no member takes over in time (resumption.h), if
 // a response was incomplete, or if the new member refuses the stream's token. A watcher is canceled
 // if the new member's history lacks revisions that the client has seen. Without histories, as with
-// etcd, it is canceled if the cluster ID differs.
+// etcd, it is canceled if the cluster ID differs. It is also canceled if the cluster turns out to
+// be below a revision that it has seen (rewind_check.h).
 //
 // Creations are pipelined, because a member answers them in order. etcd's gRPC proxy does not, and
 // chooses its own IDs. A server that ignores an ID therefore gets one creation at a time.
@@ -31,6 +32,7 @@
 #include "proxy/mirror/metrics.h"
 #include "proxy/services/passthrough.h"
 #include "proxy/services/resumption.h"
+#include "proxy/services/rewind_check.h"
 #include "proxy/services/watch_output.h"
 #include "proxy/services/watch_wire.h"
 #include "proxy/upstream/upstream.h"
@@ -110,9 +112,9 @@ class MemberWatches final : private rpc::ClientHandler {
   const etcd::ResponseHeader& header() const { return header_; }
 
   // Continues a watcher that has been sent all events below `next` of this history and cluster.
-  // An ID of 0 is unknown.
+  // An ID of 0 is unknown. The cluster is known to have had the revision `reached`.
   void take_over(const WatchCreate& request, int64_t id, int64_t next, uint64_t history_id,
-                 uint64_t cluster_id);
+                 uint64_t cluster_id, int64_t reached = 0);
   // Whether the member has accepted the watcher, and no request or response is in flight for it.
   bool movable(int64_t id) const;
   // Cancels the watcher without notifying the client. Requires movable().
@@ -139,6 +141,7 @@ class MemberWatches final : private rpc::ClientHandler {
     int64_t id;
     WatchCreate request;
     int64_t next = 0;       // the client has all below
+    int64_t reached = 0;    // by the cluster, which may be below a requested start revision
     uint64_t history_id = 0;  // of that position; 0: unknown
     uint64_t cluster_id = 0;  // the same, unless a history shows that the position is valid
     bool partial = false;   // and a part of a response, of which more fragments follow
@@ -193,6 +196,7 @@ class MemberWatches final : private rpc::ClientHandler {
   void note_history(std::string_view encoded);
   void on_resumed(const Creation& creation, int64_t requested_id, const WatchResponseHead& head,
                   std::string_view response);
+  void on_rewound(int64_t id);
   // Sends `response` as the watcher's last.
   void end(int64_t id, std::string_view response);
   void on_created(const WatchResponseHead& head, std::string_view response);
@@ -215,6 +219,7 @@ class MemberWatches final : private rpc::ClientHandler {
   const uint64_t started_ms_ = upstream_.executor().now_ms();
   std::unique_ptr<rpc::ClientCall> call_;  // while there is something to watch or to ask
   Resumption resumption_;
+  RewindCheck rewind_check_{client_, upstream_, [this](int64_t id) { on_rewound(id); }};
   std::map<int64_t, Watched> watchers_;   // by the client's ID
   std::map<int64_t, Watched*> accepted_;  // on the current stream, by the member's ID
   std::deque<Creation> creations_;        // not answered, in order

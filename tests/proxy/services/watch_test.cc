@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "etcd/client/requests.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 #include "proxy/services/resumption.h"
@@ -84,6 +85,63 @@ TEST_F(WatchOfAMember, ResumesOnlyOnceTheMemberKnowsItsHistory) {
     ASSERT_EQ(client.responses().size(), 2U);
     EXPECT_EQ(client.responses().back().canceled(), later != 1);
   }
+}
+
+TEST_F(WatchOfAMember, IsCanceledAsCompactedOnceAReadConfirmsThatRevisionsAreLost) {
+  const int64_t restored = member.revision;
+  WatchClient early(rig, *proxy);
+  early.create("/k");
+  put();
+  WatchClient listed(rig, *proxy);
+  listed.recorder.call->send(client::encode_watch({"/k", ""}, {.start_revision = restored + 2}));
+  rig.sim.advance(10);
+  lose();
+  member.revision = restored;
+  member.history.clear();
+  member.linearizable_delay_ms = 3000;
+  rig.hosts.at(kMember)->listen();
+  rig.sim.advance(2000);
+  EXPECT_EQ(member.watchers(), 2U);
+  rig.sim.advance(3000);
+  for (const WatchClient* client : {&early, &listed}) {
+    EXPECT_TRUE(client->responses().back().canceled());
+    EXPECT_EQ(client->responses().back().compact_revision(), restored + 1);
+  }
+  EXPECT_EQ(member.watchers(), 0U);
+}
+
+TEST_F(WatchOfAMember, ContinuesAtAMemberThatOnlyLags) {
+  WatchClient client(rig, *proxy);
+  client.create("/k");
+  std::string expected = put();
+  rig.sim.advance(10);
+  lose();
+  const int64_t current = member.revision--;
+  int checks = 0;
+  member.authorize = [&](const rpc::Metadata&, const mirror::KeyRange& range) {
+    // The first check is the watcher's. The first read fails, and the second waits for the member.
+    if (range.key != "/k" || ++checks == 1) return Status();
+    if (checks == 2) return internal_error("not now");
+    member.revision = current;
+    return Status();
+  };
+  rig.hosts.at(kMember)->listen();
+  rig.sim.advance(5000);
+  EXPECT_EQ(checks, 3);
+  expected += put();
+  rig.sim.advance(10);
+  EXPECT_EQ(client.told(), expected);
+}
+
+TEST_F(WatchOfAMember, KeepsWaitingForAFutureRevision) {
+  WatchClient client(rig, *proxy);
+  client.recorder.call->send(client::encode_watch({"/k", ""}, {.start_revision = 100}));
+  rig.sim.advance(10);
+  lose();
+  rig.hosts.at(kMember)->listen();
+  rig.sim.advance(5000);
+  EXPECT_EQ(client.responses().size(), 1U);
+  EXPECT_EQ(member.watchers(), 1U);
 }
 
 TEST_F(WatchOfAMember, AnIdleWatcherResumesAtTheCurrentRevision) {
