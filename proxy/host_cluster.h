@@ -3,8 +3,10 @@
 // Thread: the upstream's loop.
 #pragma once
 
+#include "etcd/client/txn_splitter.h"
 #include "proxy/host/catalog/cluster.h"
 #include "proxy/upstream/account.h"
+#include "proxy/upstream/releases.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::proxy {
@@ -16,7 +18,7 @@ class HostCluster final : public catalog::Cluster {
 
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
                                          rpc::ClientHandler& handler) override {
-    return upstream_.start(path, unary(kAnyConnection), options, handler);
+    return splitter_.start(path, options, handler);
   }
 
   env::Executor& executor() override { return upstream_.executor(); }
@@ -49,6 +51,8 @@ class HostCluster final : public catalog::Cluster {
   }
 
   upstream::Upstream& upstream_;
+  upstream::Target calls_{upstream_, unary(kAnyConnection)};
+  client::TxnSplitter splitter_{calls_, [this] { return withstands_txn_reads(upstream_); }};
 };
 
 }  // namespace gatehouse::proxy

@@ -9,6 +9,7 @@
 #include "common/web/answer.h"
 #include "etcd/access/rpc_routes.h"
 #include "etcd/client/methods.h"
+#include "etcd/client/txn_splitter.h"
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
@@ -17,6 +18,7 @@
 #include "proxy/key_space/confined.h"
 #include "proxy/mirrored_records.h"
 #include "proxy/services/write.h"
+#include "proxy/upstream/releases.h"
 
 namespace gatehouse::proxy {
 
@@ -215,7 +217,10 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
   recorder_.attach_to(server_, canonical::Purpose::kForward);
   if (options.v2) {
     for_v2_ = std::make_unique<rpc::LocalTarget>(server_, loop);
-    v2_ = std::make_unique<v2keys::Service>(loop, *for_v2_, tokens_, *options.v2, web::Cors::any());
+    v2_splitter_ = std::make_unique<client::TxnSplitter>(
+        *for_v2_, [this] { return upstream::withstands_txn_reads(members()); });
+    v2_ = std::make_unique<v2keys::Service>(loop, *v2_splitter_, tokens_, *options.v2,
+                                            web::Cors::any());
     if (options.ends_v2_nodes) {
       v2_expiry_.emplace(loop, entropy_, own_calls_, own_watches_,
                          options.key_namespace + options.v2->prefix);

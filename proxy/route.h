@@ -171,6 +171,7 @@ class Route {
   gateway::Gateway gateway_;
   // Where v2 is served, out of our own services.
   std::unique_ptr<rpc::LocalTarget> for_v2_;
+  std::unique_ptr<rpc::CallTarget> v2_splitter_;
   std::unique_ptr<v2keys::Service> v2_;
   // Of the loop that ends v2's nodes, which the proxy does for itself.
   upstream::Target own_calls_;

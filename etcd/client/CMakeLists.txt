@@ -17,6 +17,6 @@ endforeach()
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/etcd/client/methods.inc CONTENT "${methods}" @ONLY)
 
 gatehouse_library(etcd_client
-  SOURCES pager.cc requests.cc watch_reader.cc
+  SOURCES pager.cc requests.cc txn_splitter.cc watch_reader.cc
   DEPS common_base common_env common_rpc etcd etcd_transcode proto_etcd
   PRIVATE_DEPS common_codec)

@@ -18,12 +18,14 @@ constexpr uint64_t kMaxRevision = uint64_t{1} << 52;
 }  // namespace
 
 AuthRevision::AuthRevision(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
-                           log::Logger logger, bool polls)
+                           log::Logger logger, bool polls,
+                           UniqueFunction<bool()> withstands_auth_status)
     : executor_(executor),
       voucher_(voucher),
       members_(members),
       logger_(std::move(logger)),
       polls_(polls),
+      withstands_auth_status_(std::move(withstands_auth_status)),
       poll_timer_(executor, [this] { verify(); }) {
   if (polls_) poll_timer_.arm(0);
 }
@@ -51,6 +53,7 @@ void AuthRevision::verify() {
 }
 
 void AuthRevision::ask() {
+  if (!withstands_auth_status_()) return search(0, 0);
   call_ = client::call(
       members_, client::kAuthStatus, options_with(""), etcdserverpb::AuthStatusRequest(),
       [this](const rpc::CallResult& result, const etcdserverpb::AuthStatusResponse& status) {

@@ -3,8 +3,8 @@
 //
 //   verify   an empty transaction with a token of the known revision. It needs no permission and
 //            writes nothing, and fails if the revision or the key is wrong
-//   ask      AuthStatus, which etcd 3.4 lacks and 3.5 and 3.6 reserve for root
-//   search   for those: a read by a user who does not exist is refused as too old below the current
+//   ask      AuthStatus, if the members withstand it. etcd 3.6 reserves it for root
+//   search   otherwise: a read by a user who does not exist is refused as too old below the current
 //            revision and for lack of permission from it on, so bisection finds the revision
 //
 // Thread: the executor's.
@@ -30,7 +30,7 @@ class AuthRevision {
   // `members` must add no credentials to a call. One instance per voucher `polls`. All references
   // outlive it.
   AuthRevision(env::Executor& executor, Voucher& voucher, rpc::CallTarget& members,
-               log::Logger logger, bool polls);
+               log::Logger logger, bool polls, UniqueFunction<bool()> withstands_auth_status);
 
   // Calls `done` when an update that began no earlier than now has succeeded or failed.
   void update(UniqueFunction<void()> done);
@@ -51,6 +51,7 @@ class AuthRevision {
   rpc::CallTarget& members_;
   const log::Logger logger_;
   const bool polls_;
+  UniqueFunction<bool()> withstands_auth_status_;
   bool key_refused_ = false;
   std::unique_ptr<rpc::ClientCall> call_;  // while an update is running
   std::vector<UniqueFunction<void()>> waiting_;  // for the running update

@@ -14,6 +14,7 @@
 #include "proxy/mirror/history_check.h"
 #include "proxy/mirror/proof.h"
 #include "proxy/services/concurrent_reads.h"
+#include "proxy/upstream/releases.h"
 
 namespace gatehouse::services {
 namespace {
@@ -51,8 +52,9 @@ void ReadProofs::ask(const rpc::ServerCall& client, mirror::Mirror& mirror, etcd
   CHECK(waiter.batch_ == nullptr);
   const rpc::Metadata& metadata = client.metadata();
   // One refused range would fail the whole call.
-  const bool alone =
-      check == mirror::Check::kProveAlone || authorizer_.was_refused(metadata, range);
+  const bool alone = check == mirror::Check::kProveAlone ||
+                     authorizer_.was_refused(metadata, range) ||
+                     !upstream::withstands_txn_reads(upstream_);
   if (check == mirror::Check::kProveMirror &&
       authorizer_.may_ask_for_all(metadata, mirror, range)) {
     range = mirror.range();
@@ -63,6 +65,7 @@ void ReadProofs::ask(const rpc::ServerCall& client, mirror::Mirror& mirror, etcd
     added->lane = lane;
     added->list = &gathering_;
     added->place = added;
+    added->max_connection = upstream_.last_connection();
     if (alone) added->client = usage::client_name(client.peer().address);
     lane->second.gathering = &*added;
     ++lane->second.batches;
@@ -205,7 +208,9 @@ void ReadProofs::send(Batch& batch) {
   options.metadata.emplace_back(usage::kPurpose, usage::kForPermission);
   if (batch.client) options.metadata.emplace_back(usage::kForwardedFor, *batch.client);
   options.max_receive_bytes = kMaxResponseBytes;
-  upstream::Target target(upstream_, {.repeat = upstream::Repeat::kUntilAnswered});
+  upstream::CallKind kind{.repeat = upstream::Repeat::kUntilAnswered};
+  if (!single) kind.max_connection = batch.max_connection;
+  upstream::Target target(upstream_, kind);
   batch.call =
       rpc::call_unary(target, single ? client::kRange.path : client::kTxn.path, options, request,
                       [this, &batch](const rpc::CallResult& result, std::string_view response) {

@@ -3,7 +3,8 @@
 //
 // Reads with the same credentials share a call, and those of the same range share a proof. A call
 // starts at the end of the turn. While another is in flight, it starts when that one has ended or is
-// Reader::kOverlapMs old; see also mirror/company.h.
+// Reader::kOverlapMs old; see also mirror/company.h. Different ranges share a call only if the
+// members are known to withstand a Txn that reads (upstream/releases.h).
 //
 // A proof may show a change that it does not describe, such as a deletion. Its readers then wait a
 // moment for the watch, whose event is normally no later than the response. Otherwise the proof is
@@ -112,6 +113,7 @@ class ReadProofs final : private env::TurnEndHook {
     size_t keys = 0;                    // that its cheap proofs cover
     std::optional<std::string> client;  // in whose turn it waits in the queue
     std::unique_ptr<rpc::ClientCall> call;
+    uint64_t max_connection = 0;  // the last one that is known to withstand its Txn
     uint64_t asked_ms = 0;
     std::string response;
     etcd::ResponseHeader header;

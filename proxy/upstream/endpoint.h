@@ -121,6 +121,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   const MemberStatus* status() const {
     return probed_ && health_.status ? &*health_.status : nullptr;
   }
+  // Whether there is a numbered connection, and the release behind each one satisfies `holds`.
+  static bool all_releases(const Upstream& upstream, bool (*holds)(int64_t version));
   bool leads() const { return status() != nullptr && status()->leads(); }
   uint64_t term() const { return status() != nullptr ? status()->term : 0; }
   void eject(const Status& why);
@@ -256,6 +258,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool was_ready_ = false;
   bool admitted_ = false;  // calls have been allowed since the subchannel became ready
   bool probed_ = false;    // a probe has been answered since then
+  int64_t release_ = 0;    // according to the last such probe; see etcd/releases.h
   bool failure_logged_ = false;
   // The server speaks HTTP/2, but does not know Maintenance.Status. This is only reported.
   bool lacks_api_ = false;

@@ -3,10 +3,13 @@
 #include <string>
 #include <utility>
 
+#include "etcd/access/credentials.h"
+#include "etcd/releases.h"
 #include "etcd/usage/forwarded.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/call.h"
 #include "proxy/upstream/endpoint.h"
+#include "proxy/upstream/releases.h"
 
 namespace gatehouse::upstream {
 namespace {
@@ -162,7 +165,28 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
   }
   set_lacks_api(status.code() == StatusCode::kUnimplemented);
   probed_ = true;
+  release_ = result.status ? etcd::version_number(result.status->version) : 0;
+  if (etcd::is_auth_error(status.message())) release_ = etcd::kFirstToGuardStatus;
   return result;
+}
+
+bool Endpoint::all_releases(const Upstream& upstream, bool (*holds)(int64_t version)) {
+  bool any = false;
+  for (const auto& endpoint : upstream.endpoints_) {
+    if (endpoint->foreign_ || endpoint->connection_number() == kAnyConnection) continue;
+    if (!endpoint->probed_ || !holds(endpoint->release_)) return false;
+    any = true;
+  }
+  return any;
+}
+
+bool withstands_txn_reads(const Upstream& upstream) {
+  return Endpoint::all_releases(upstream, etcd::withstands_txn_reads);
+}
+
+bool withstands_auth_status(const Upstream& upstream) {
+  // Gatehouse members report their history even to a caller to whom they refuse their status.
+  return upstream.has_history() || Endpoint::all_releases(upstream, etcd::withstands_auth_status);
 }
 
 void Endpoint::leave_if_silent() {

@@ -15,6 +15,7 @@
 #include "common/env/lifetime.h"
 #include "common/rpc/client.h"
 #include "proxy/identity/auth_revision.h"
+#include "proxy/upstream/releases.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::upstream {
@@ -24,7 +25,8 @@ struct Signer {
   Signer(Upstream& upstream, identity::Voucher& the_voucher, bool polls)
       : voucher(the_voucher),
         members(upstream, {.repeat = Repeat::kUntilAnswered}),
-        revision(upstream.executor(), voucher, members, upstream.logger(), polls) {}
+        revision(upstream.executor(), voucher, members, upstream.logger(), polls,
+                 [&upstream] { return withstands_auth_status(upstream); }) {}
 
   identity::Voucher& voucher;
   Target members;

@@ -29,8 +29,20 @@ class SignedCallTest : public ::testing::Test {
     rpc::add_unary<pb::AuthStatusRequest, pb::AuthStatusResponse>(
         member_.host.server, "etcdserverpb.Auth", "AuthStatus",
         [this](auto&, const auto&, auto& response) {
+          ++auth_statuses_;
           response.set_authrevision(revision_);
           return Status();
+        });
+    rpc::add_unary<pb::RangeRequest, pb::RangeResponse>(
+        member_.host.server, "etcdserverpb.KV", "Range",
+        [this](auto& call, const auto& request, auto&) {
+          // The search for the revision reads the key that has the name of its user.
+          for (uint64_t revision = 1; revision < revision_; ++revision) {
+            if (rpc::find(call.metadata(), "token") == voucher_->sign(request.key(), revision)) {
+              return etcd::errors::kOldAuthRevision.status();
+            }
+          }
+          return etcd::errors::kPermissionDenied.status();
         });
     rpc::add_unary<pb::PutRequest, pb::PutResponse>(
         member_.host.server, "etcdserverpb.KV", "Put",
@@ -74,6 +86,7 @@ class SignedCallTest : public ::testing::Test {
   int64_t now_s_ = 1'000'000;
   uint64_t revision_ = 1;
   int attempts_ = 0;
+  int auth_statuses_ = 0;
   int changes_ = 0;  // the users change just before this many attempts
   bool probe_lags_ = false;
   Status outcome_;  // of a Put with a current token
@@ -93,6 +106,12 @@ TEST_F(SignedCallTest, AStoredTicketOutlastsTokensAndNeverReachesTheMember) {
   EXPECT_EQ(received_, (rpc::Metadata{{"token", voucher_->sign("app", revision_)},
                                       {"x-gatehouse-purpose", "proxy"}}));
   EXPECT_EQ(voucher_->ticket_for("app"), ticket_);
+}
+
+TEST_F(SignedCallTest, AMemberOfAnUnknownReleaseGetsNoAuthStatus) {
+  revision_ += 3;
+  EXPECT_TRUE(put(ticket_).ok());
+  EXPECT_EQ(auth_statuses_, 0);
 }
 
 TEST_F(SignedCallTest, AcceptsOnlyItsOwnTickets) {
