@@ -1,6 +1,7 @@
 #include "ctl/doctor/consistency.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <optional>
 #include <set>
@@ -51,6 +52,18 @@ std::optional<Finding> find_skipped_write(const std::vector<HashSource>& members
                      std::to_string(highest->revision) + ", but " + lowest->name +
                      " is up to date at " + std::to_string(lowest->revision),
                  kReplaceWrongMembers};
+}
+
+void report_alarms(const etcdserverpb::AlarmResponse& alarms, std::vector<Finding>& findings) {
+  if (alarms.alarms().empty()) findings.push_back({Verdict::kOk, "alarms", "none"});
+  for (const etcdserverpb::AlarmMember& alarm : alarms.alarms()) {
+    findings.push_back(
+        {Verdict::kProblem, "alarms",
+         to_hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
+         alarm.alarm() == etcdserverpb::NOSPACE
+             ? "compact, defrag, then alarm disarm, as in docs/recovery.md#full-quota"
+             : std::string(kReplaceWrongMembers) + "; then alarm disarm"});
+  }
 }
 
 }  // namespace
@@ -109,15 +122,20 @@ void check_alarms(Client& client, std::vector<Finding>& findings) {
     return findings.push_back({Verdict::kProblem, "alarms", asked.message(),
                                "check that the cluster accepts requests: endpoint health"});
   }
-  if (alarms.alarms().empty()) findings.push_back({Verdict::kOk, "alarms", "none"});
-  for (const etcdserverpb::AlarmMember& alarm : alarms.alarms()) {
-    findings.push_back(
-        {Verdict::kProblem, "alarms",
-         to_hex(alarm.memberid()) + ": " + etcdserverpb::AlarmType_Name(alarm.alarm()),
-         alarm.alarm() == etcdserverpb::NOSPACE
-             ? "compact, defrag, then alarm disarm, as in docs/recovery.md#full-quota"
-             : std::string(kReplaceWrongMembers) + "; then alarm disarm"});
+  report_alarms(alarms, findings);
+}
+
+void check_alarms(const etcdserverpb::StatusResponse& status, std::vector<Finding>& findings) {
+  constexpr std::string_view kMemberField = "memberID:";
+  etcdserverpb::AlarmResponse alarms;
+  for (const std::string& line : status.errors()) {  // such as "memberID:1 alarm:NOSPACE "
+    if (!line.contains("alarm:")) continue;
+    etcdserverpb::AlarmMember& alarm = *alarms.add_alarms();
+    alarm.set_alarm(line.contains("NOSPACE") ? etcdserverpb::NOSPACE : etcdserverpb::CORRUPT);
+    if (!line.starts_with(kMemberField)) continue;
+    alarm.set_memberid(std::strtoull(&line[kMemberField.size()], nullptr, 10));
   }
+  report_alarms(alarms, findings);
 }
 
 }  // namespace gatehouse::ctl

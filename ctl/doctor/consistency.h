@@ -23,5 +23,7 @@ Finding compare_hashes(const std::vector<HashSource>& members, const std::string
 
 // Needs a quorum.
 void check_alarms(Client& client, std::vector<Finding>& findings);
+// The same from a member's status, without a log entry.
+void check_alarms(const etcdserverpb::StatusResponse& status, std::vector<Finding>& findings);
 
 }  // namespace gatehouse::ctl

@@ -11,6 +11,7 @@
 #include "ctl/doctor/sides.h"
 #include "ctl/doctor/thresholds.h"
 #include "ctl/doctor/trust.h"
+#include "etcd/releases.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -363,6 +364,12 @@ class Diagnosis {
     if (versions.size() > 1) {
       note("members", "versions range from " + *versions.begin() + " to " + *versions.rbegin(),
            "finish the upgrade");
+    }
+    for (const std::string& version : versions) {
+      const int64_t number = etcd::version_number(version);
+      if (number == 0 || etcd::withstands_txn_reads(number)) continue;
+      note("members", "etcd " + version + " may crash at a client's read-only Txn",
+           "upgrade to the latest patch release; the fix is in 3.4.23 and 3.5.7");
     }
   }
 

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <ctime>
 
 #include "ctl/cli/invocation.h"
@@ -6,6 +7,7 @@
 #include "ctl/doctor/consistency.h"
 #include "ctl/doctor/diagnosis.h"
 #include "ctl/doctor/services.h"
+#include "etcd/releases.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -23,6 +25,11 @@ Exit check_credentials(const Survey& survey) {
     }
   }
   return {};
+}
+
+bool is_harmed_by_alarm_list(const SurveyedMember& member) {
+  return member.status &&
+         etcd::mishandles_read_only_entries(etcd::version_number(member.status->version()));
 }
 
 void check_hashes(const Survey& survey, std::vector<Finding>& findings) {
@@ -48,8 +55,13 @@ Exit run_doctor(Invocation& in) {
     CTL_RETURN_IF_FAILED(check_credentials(survey));
     findings = diagnose(survey, static_cast<double>(std::time(nullptr)));
     if (const SurveyedMember* const leader = leader_of(survey)) {
-      check_alarms(leader->client ? *leader->client : *survey.entry, findings);
-      check_services(leader->client ? *leader->client : *survey.entry, findings);
+      Client& client = leader->client ? *leader->client : *survey.entry;
+      if (leader->status && std::ranges::any_of(survey.members, is_harmed_by_alarm_list)) {
+        check_alarms(*leader->status, findings);
+      } else {
+        check_alarms(client, findings);
+      }
+      check_services(client, findings);
     }
     if (!in.flags.boolean("skip-hashes")) check_hashes(survey, findings);
   }

@@ -20,6 +20,7 @@
 #include "ctl/doctor/diagnosis.h"
 #include "ctl/doctor/in_parallel.h"
 #include "etcd/history.h"
+#include "etcd/releases.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/ui/members.h"
 
@@ -505,6 +506,7 @@ class Surveyor {
         std::none_of(survey_.members.begin(), survey_.members.end(), [this](const auto& member) {
           const std::string version = member.status ? member.status->version() : "";
           return version.starts_with("3.4.") ||
+                 etcd::mishandles_read_only_entries(etcd::version_number(version)) ||
                  (version.starts_with("3.5.") && !has_every_status());
         });
     etcdserverpb::AuthStatusResponse status;

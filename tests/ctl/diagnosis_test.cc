@@ -56,6 +56,13 @@ TEST_F(DiagnosisTest, UnreachableMembersNeedNotMeanALostQuorum) {
   EXPECT_TRUE(on("quorum").starts_with("note: the cluster has a quorum"));
 }
 
+TEST_F(DiagnosisTest, NamesAReleaseThatATxnCanCrash) {
+  for (SurveyedMember& member : survey_.members) member.status->set_version("3.5.6");
+  EXPECT_TRUE(on("members").starts_with("note: etcd 3.5.6 may crash"));
+  for (SurveyedMember& member : survey_.members) member.status->set_version("3.5.7");
+  EXPECT_FALSE(on("members").contains("crash"));
+}
+
 TEST_F(DiagnosisTest, AnUncheckedVoterIsAProblem) {
   for (const bool confirmed : {false, true}) {
     survey_.quorum_confirmed = confirmed;
