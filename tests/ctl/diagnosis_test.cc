@@ -57,10 +57,13 @@ TEST_F(DiagnosisTest, UnreachableMembersNeedNotMeanALostQuorum) {
 }
 
 TEST_F(DiagnosisTest, NamesAReleaseThatATxnCanCrash) {
-  for (SurveyedMember& member : survey_.members) member.status->set_version("3.5.6");
-  EXPECT_TRUE(on("members").starts_with("note: etcd 3.5.6 may crash"));
-  for (SurveyedMember& member : survey_.members) member.status->set_version("3.5.7");
-  EXPECT_FALSE(on("members").contains("crash"));
+  survey_.members[0].status->set_version("3.5.6");
+  survey_.members[1].status->set_version("3.5.7");
+  std::string named;
+  for (const Finding& finding : diagnose(survey_, 0)) {
+    if (finding.text.contains("crash")) named += finding.text;
+  }
+  EXPECT_EQ(named, "etcd 3.5.6 may crash at a client's read-only Txn");
 }
 
 TEST_F(DiagnosisTest, AnUncheckedVoterIsAProblem) {

@@ -85,7 +85,6 @@ TEST_F(TxnReads, DependOnTheRelease) {
     EXPECT_EQ(get_all() > 0, withstands);
     read_as_host();
     EXPECT_EQ(values(), "12");
-    EXPECT_TRUE(txn.succeeded());
     EXPECT_EQ(member.transactions > 0, withstands);
   }
 }
@@ -134,6 +133,7 @@ TEST_F(TxnReads, ThatAreSplitStillShowOneRevision) {
   };
   read_as_host();
   EXPECT_EQ(values(), "22");
+  EXPECT_TRUE(txn.succeeded());
   EXPECT_EQ(txn.header().revision(), member.revision);
   member.authorize = [](const rpc::Metadata&, const mirror::KeyRange& range) {
     return range.key == "/b" ? etcd::errors::kPermissionDenied.status() : Status();
