@@ -17,6 +17,12 @@ Exit user_done(Invocation& in, const Response& response, const std::string& text
                .fields = [&](Output& out) { out.header_fields(response.header()); }});
 }
 
+// etcd would store it: anyone could then log in, although clients refuse to send such a password.
+Exit refuse_empty_password() {
+  return bad_arguments(
+      "empty password; give one, or add the user with --no-password to allow only certificates");
+}
+
 // From a terminal, twice; or with --interactive=false a line of stdin.
 Exit new_password(const Invocation& in, const std::string& user, std::string& password) {
   const bool interactive = in.flags.boolean("interactive");
@@ -27,8 +33,8 @@ Exit new_password(const Invocation& in, const std::string& user, std::string& pa
     return bad_arguments("the password is in UTF-16 or contains a NUL byte; save it as UTF-8");
   }
   password = password_in(line);
+  if (password.empty()) return refuse_empty_password();
   if (!interactive) return {};
-  if (password.empty()) return bad_arguments("empty password");
   const std::string again = ask_password("Type password of " + user + " again for confirmation: ");
   if (password != password_in(again)) return bad_arguments("given passwords are different");
   return {};
@@ -45,16 +51,16 @@ Exit user_to_add(const Invocation& in, pb::AuthUserAddRequest& request) {
     return {};
   }
   request.mutable_options()->set_no_password(false);
-  if (!flag.empty()) {
+  if (in.flags.given("new-user-password")) {
     request.set_password(flag);
-    return {};
+    return flag.empty() ? refuse_empty_password() : Exit();
   }
   const size_t colon = word.find(':');
   if (colon != std::string::npos) {
     request.set_name(word.substr(0, colon));
     request.set_password(word.substr(colon + 1));
     if (request.name().empty()) return bad_arguments("empty user name is not allowed");
-    return {};
+    return request.password().empty() ? refuse_empty_password() : Exit();
   }
   return new_password(in, word, *request.mutable_password());
 }

@@ -385,6 +385,8 @@ def auth(pair):
                          (["user", "list", "a"], ""), (["role", "add"], ""), (["role", "add", "r1"], ""), (["role", "add", "r1"], ""),
                          (["role", "get", "nope"], ""), (["role", "get"], ""), (["role", "list", "a"], ""), (["role", "delete"], "")):
         pair(*words, stdin=stdin)
+    pair.refused("user", "add", "u6:")
+    pair.refused("user", "passwd", "u1", "--interactive=false")
     for words in (["r1", "read", "foo"], ["r1", "bogus", "foo"], ["r1", "READ", "a", "b"], ["r1", "write", "p", "--prefix"],
                   ["r1", "readwrite", "z", "--from-key"], ["r1", "readwrite", "", "--prefix"], ["r1", "read", ""],
                   ["r1", "readwrite", "", "--from-key"], ["r1"], ["r1", "read", "a", "b", "--prefix"],
