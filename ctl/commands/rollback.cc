@@ -1,9 +1,12 @@
 // rollback: passes the keys of an old revision, from the cluster or a backup, to the planner.
+#include <fmt/format.h>
+
 #include "ctl/cli/progress.h"
 #include "ctl/commands/backup_commands.h"
 #include "ctl/offline/backup_keys.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "ctl/transfer/guarded_run.h"
+#include "ctl/transfer/value_text.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -17,6 +20,32 @@ Status compare_revisions(KeyCursor old_keys, KeyCursor base_keys, const CompareP
     if (*old == nullptr) return {};
   }
 }
+
+// Refuses a change to "/prod-eu/a" under the prefix "/prod". A prefix without any directory below
+// it, such as "job" for "job1" and "job2", can only be meant as the start of names.
+class RollbackSiblings {
+ public:
+  explicit RollbackSiblings(std::string_view prefix) : prefix_(prefix) {}
+
+  Status check(const mvccpb::KeyValue* wanted, const mvccpb::KeyValue* existing) {
+    const std::string& key = (wanted != nullptr ? wanted : existing)->key();
+    const bool changes = wanted == nullptr || existing == nullptr ||
+                         wanted->value() != existing->value() ||
+                         wanted->lease() != existing->lease();
+    if (sibling_.empty() && changes && continues_name(prefix_, key)) sibling_ = key;
+    has_directory_ = has_directory_ || key.find('/', prefix_.size()) != std::string::npos;
+    if (sibling_.empty() || !has_directory_) return {};
+    return invalid_argument(fmt::format(
+        "the prefix {} does not end with a slash, so the rollback would also change {}; end it "
+        "with a slash",
+        go_quote(prefix_), go_quote(sibling_)));
+  }
+
+ private:
+  std::string_view prefix_;
+  std::string sibling_;  // the first one that would change
+  bool has_directory_ = false;
+};
 
 // The revisions of a foreign backup say nothing about this cluster.
 bool reads_own_backup(const Invocation& in) {
@@ -53,9 +82,11 @@ Exit roll_back_range(Invocation& in, Client& client, const etcdserverpb::RangeRe
               std::to_string(old->revision) + ":");
   bool found = false;
   const ListPairs pairs = [&](const ComparePair& compare) {
+    RollbackSiblings siblings(in.words[0]);
     return compare_revisions({old->read, range, old->revision}, {base_keys->read, range, base},
-                             [&](const auto* wanted, const auto* existing) {
+                             [&](const auto* wanted, const auto* existing) -> Status {
                                found = true;
+                               GATEHOUSE_RETURN_IF_ERROR(siblings.check(wanted, existing));
                                return compare(wanted, existing);
                              });
   };

@@ -104,6 +104,15 @@ Undo ChangeIndex::select(size_t kind, const std::string& prefix, const Selector&
     }
   }
   choose_undo_target(undo);
+  // rollback refuses a prefix that ends in the middle of a directory's name.
+  bool has_sibling = false;
+  bool has_directory = false;
+  for (const auto& [key, steps] : keys_) {
+    if (!undo.is_prefix || !key.starts_with(undo.target)) continue;
+    has_sibling = has_sibling || continues_name(undo.target, key);
+    has_directory = has_directory || key.find('/', undo.target.size()) != std::string::npos;
+  }
+  while (has_sibling && has_directory && !ends_at_separator(undo.target)) undo.target.pop_back();
   const Selector none = [](const Step&) { return false; };
   for (const auto& [key, steps] : keys_) {
     if (undo.is_prefix ? key.starts_with(undo.target) : key == undo.target)

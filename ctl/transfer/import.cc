@@ -1,7 +1,6 @@
 // import: reads and checks the whole file before it passes any key to the planner.
 #include <sys/stat.h>
 
-#include <cctype>
 #include <cerrno>
 #include <span>
 
@@ -19,11 +18,6 @@
 
 namespace gatehouse::ctl {
 namespace {
-
-// Whether the prefix cannot end in the middle of a name, as "/prod" does in "/prod-eu/".
-bool ends_at_separator(const std::string& prefix) {
-  return prefix.empty() || std::ispunct(static_cast<unsigned char>(prefix.back())) != 0;
-}
 
 class Import {
  public:
@@ -169,8 +163,7 @@ class Import {
 
   // For the destination "/prod", the key "/prod-eu/a" belongs to a sibling.
   Status refuse_to_prune_sibling(const std::string& key) const {
-    const size_t size = destination_.size();
-    if (ends_at_separator(destination_) || key.size() == size || key[size] == '/') return {};
+    if (!continues_name(destination_, key)) return {};
     return invalid_argument("the prefix " + go_quote(destination_) +
                             " does not end with a slash, so --prune would also delete " +
                             go_quote(key) + "; end --prefix and --dest-prefix with a slash");

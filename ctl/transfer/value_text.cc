@@ -1,6 +1,7 @@
 #include "ctl/transfer/value_text.h"
 
 #include <algorithm>
+#include <cctype>
 #include <span>
 
 #include "common/base/hex.h"
@@ -152,6 +153,14 @@ std::string shell_word(std::string_view bytes) {
     for (const int shift : {6, 3, 0}) word += "01234567"[static_cast<uint8_t>(c) >> shift & 7];
   }
   return word.append("')").append(bytes.substr(end)) + '"';
+}
+
+bool ends_at_separator(std::string_view prefix) {
+  return prefix.empty() || std::ispunct(static_cast<unsigned char>(prefix.back())) != 0;
+}
+
+bool continues_name(std::string_view prefix, std::string_view key) {
+  return !ends_at_separator(prefix) && key.size() > prefix.size() && key[prefix.size()] != '/';
 }
 
 size_t common_prefix_size(std::string_view a, std::string_view b) {

@@ -28,6 +28,11 @@ std::string shell_word(std::string_view bytes);
 
 size_t common_prefix_size(std::string_view a, std::string_view b);
 
+// Whether the prefix cannot end in the middle of a name, as "/prod" does in "/prod-eu/".
+bool ends_at_separator(std::string_view prefix);
+// Whether `prefix` ends in the middle of a name in `key`, which starts with it.
+bool continues_name(std::string_view prefix, std::string_view key);
+
 // The quoted value, or a part of it that starts at `from`.
 std::string value_excerpt(std::string_view value, bool hex, size_t from = 0);
 

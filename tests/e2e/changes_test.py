@@ -27,6 +27,13 @@ class Changes(backup_support.Case):
         self.assertEqual(status, code, out + err)
         return err
 
+    def test_undoes_a_burst_in_directories_with_similar_names(self):
+        member = self.member(backup=False)
+        put_all(member, {"app/team1/a": "", "app/team2/a": ""})
+        (burst,) = self.listed(member, "--summary")[-1]["bursts"]
+        self.undo(burst)
+        self.assertEqual(values(member), {})
+
     def etcd(self, kind):
         (server,) = self.members(1, backup=False)
         server.argv[0] = str(cluster.server_binary(kind))

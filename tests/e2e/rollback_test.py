@@ -41,6 +41,21 @@ class Rollback(backup_support.Case):
         self.assertIn("future revision", self.rollback(member, 999, code=1))
         self.rollback(member, 0, code=128)
 
+    def test_siblings_of_a_prefix_without_a_slash_are_not_changed(self):
+        member = self.member(backup=False)
+        old = put_all(member, {"/prod/a": "old", "/prod-eu/a": "old", "job1": "old"})
+        put_all(member, {"/prod/a": "new", "job1": "new", "job2": "new"})
+        self.assertIn("Changed 2 keys", apply(self, member, "rollback", "job", "--prefix", "--to-revision", old))
+        words = ["rollback", "/prod", "--prefix", "--to-revision", old]
+        self.assertIn("Would change 1 key", self.ctl(member, *words))
+        for sibling in ("/products", "/prod-eu/new", "/prod-eu/a"):
+            now = put(member, sibling, "new")
+            before = pairs(member)
+            for flags in ([], ["--yes", "--if-unchanged-since", now]):
+                self.assertIn(f'would also change "{sibling}"; end it with a slash', self.ctl(member, *words, *flags, code=1))
+            self.assertEqual(pairs(member), before)
+        self.assertIn("Changed 1 key.", apply(self, member, "rollback", "/prod/", "--prefix", "--to-revision", old))
+
     def test_resumes_after_its_output_was_lost(self):
         member = self.member(backup=False)
         old = put(member, "app/k", "old")
