@@ -29,7 +29,7 @@ Decoded decode(std::string_view bytes) {
 // unicode.IsPrint: letters, marks, numbers, punctuation, symbols, and of spaces the ASCII one.
 bool printable(char32_t rune) {
   if (rune < 0x7f) return rune >= 0x20;
-  if (rune < 0xa1 || rune == 0xad || rune == 0xfeff) return false;
+  if (rune < 0xa1 || rune == 0xad || rune == 0x61c || rune == 0xfeff) return false;
   if ((rune >= 0x2000 && rune <= 0x200f) || (rune >= 0x2028 && rune <= 0x202f)) return false;
   if ((rune >= 0x205f && rune <= 0x206f) || rune == 0x1680 || rune == 0x3000) return false;
   if ((rune >= 0xe000 && rune <= 0xf8ff) || rune >= 0xe0000) return false;

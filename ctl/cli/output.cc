@@ -1,10 +1,14 @@
 #include "ctl/cli/output.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdio>
 
 #include "common/base/hex.h"
+#include "common/base/redact.h"
+#include "common/base/terminal_text.h"
 #include "ctl/cli/json.h"
 #include "ctl/cli/progress.h"
 
@@ -56,13 +60,19 @@ Exit unsupported(Format format) {
 void warn_user(const std::string& message) {
   std::fflush(stdout);
   const auto hidden = hide_progress(stderr);
-  std::fprintf(stderr, "Warning: %s\n", message.c_str());
+  std::fprintf(stderr, "Warning: %s\n", escape_for_terminal(redact_urls_in(message)).c_str());
 }
 
 void Output::write(std::string_view bytes) { std::fwrite(bytes.data(), 1, bytes.size(), stdout); }
 void Output::line(std::string_view text) {
   const auto hidden = hide_progress(stdout);
-  write(text);
+  // Programs that read the output get the exact bytes, as from etcdctl.
+  static const bool terminal = isatty(STDOUT_FILENO) != 0;
+  if (terminal && format != Format::kJson) {
+    write(escape_for_terminal(text));
+  } else {
+    write(text);
+  }
   write("\n");
 }
 void Output::flush() { std::fflush(stdout); }
@@ -109,10 +119,11 @@ Exit emit(Output& output, const google::protobuf::Message& message, const Look& 
 
 std::string draw_table(const std::vector<std::string>& header,
                        const std::vector<std::vector<std::string>>& rows) {
+  const auto shown = [](const std::string& cell) { return escape_for_terminal(cell, "\t\n"); };
   std::vector<size_t> widths;
   for (const std::string& name : header) widths.push_back(width(name));
   for (const std::vector<std::string>& row : rows) {
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(shown(row[i])));
   }
   std::string text = border(widths, "┌", "┬", "┐");
   for (size_t i = 0; i < header.size(); ++i) {
@@ -123,7 +134,8 @@ std::string draw_table(const std::vector<std::string>& header,
   text += "│\n" + border(widths, "├", "┼", "┤");
   for (const std::vector<std::string>& row : rows) {
     for (size_t i = 0; i < row.size(); ++i) {
-      text += "│ " + std::string(widths[i] - width(row[i]), ' ') + row[i] + ' ';
+      const std::string cell = shown(row[i]);
+      text += "│ " + std::string(widths[i] - width(cell), ' ') + cell + ' ';
     }
     text += "│\n";
   }

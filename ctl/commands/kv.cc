@@ -188,7 +188,9 @@ Exit del_request(const FlagValues& flags, const std::vector<std::string>& words,
 
 void print_pair(Output& out, const mvccpb::KeyValue& pair, bool value_only) {
   if (!value_only) out.line(out.shown(pair.key()));
-  out.line(out.shown(pair.value()));
+  // Never escaped: `kubectl exec -t` gives the tool a terminal although a program reads the value.
+  out.write(out.shown(pair.value()));
+  out.line();
 }
 
 void pair_fields(Output& out, const std::string& prefix, const mvccpb::KeyValue& pair) {

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "common/base/hex.h"
-#include "common/base/utf8.h"
+#include "common/base/terminal_text.h"
 
 namespace gatehouse::usage {
 
@@ -19,23 +18,7 @@ std::string_view traffic_prefix(std::string_view key) {
   return key.substr(0, std::max<size_t>(1, static_cast<size_t>(length)));
 }
 
-std::string printable(std::string_view bytes) {
-  std::string text;
-  text.reserve(bytes.size());
-  while (!bytes.empty()) {
-    const auto first = static_cast<uint8_t>(bytes[0]);
-    size_t length = utf8_character_length(bytes);
-    const bool c1_control = length == 2 && first == 0xc2 && static_cast<uint8_t>(bytes[1]) < 0xa0;
-    if (length == 0 || first < ' ' || first == 0x7f || first == '\\' || c1_control) {
-      text += hex_escape(bytes[0]);
-      length = 1;
-    } else {
-      text += bytes.substr(0, length);
-    }
-    bytes.remove_prefix(length);
-  }
-  return text;
-}
+std::string printable(std::string_view bytes) { return escape_for_terminal(bytes, "\\\t\n"); }
 
 HostAndPort split_address(std::string_view address) {
   if (address == "@" || address.starts_with("unix")) return {"unix"};

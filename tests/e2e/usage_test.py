@@ -4,7 +4,9 @@ import contextlib
 import http.client
 import json
 import os
+import pty
 import re
+import subprocess
 
 from tests.e2e import support
 from tests.e2e.auth_support import RpcError, basic, fetch
@@ -194,6 +196,24 @@ class DiskUsage(UsageCase):
         users.as_root("kv/compaction", revision=revision, physical=True)
         users.restart()
         self.assertEqual(self.sizes(users.member, "/"), [("/a/", 2, 250, 0)])
+
+    def test_a_key_cannot_reverse_a_line(self):
+        member = self.users(enabled=False).member
+        self.client(member.endpoint).put("/a\u202eb/c".encode(), b"\x1b\xff")
+        for words in (["du"], ["du", "-w", "table"], ["top"]):
+            self.assertIn(r"/a\xe2\x80\xaeb/", tool(member.endpoint, *words, user="")[1], words)
+
+        get = [GATEHOUSECTL, f"--endpoints={member.endpoint}", "get", "/a", "--prefix"]
+        self.assertEqual(subprocess.check_output(get, timeout=60), "/a\u202eb/c\n".encode() + b"\x1b\xff\n")
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        with open(terminal, "wb") as output:
+            subprocess.run(get, stdout=output, timeout=60, check=True)
+        shown = b""
+        with contextlib.suppress(OSError):  # a closed terminal reads as EIO
+            while piece := os.read(screen, 100):
+                shown += piece
+        self.assertEqual(shown.splitlines(), [rb"/a\xe2\x80\xaeb/c", b"\x1b\xff"])
 
     def test_etcd_has_the_same_live_bytes(self):
         reports = []
