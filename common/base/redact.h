@@ -1,8 +1,7 @@
-// Masks credentials in settings that are about to be logged. The text need not be valid.
+// Masks credentials in text that is about to be shown or logged. The text need not be valid.
 #pragma once
 
 #include <string>
-#include <string_view>
 
 namespace gatehouse {
 
@@ -18,23 +17,13 @@ inline std::string redact_url_password(std::string text) {
   return text;
 }
 
-// The characters that users put between a flag's name and its value. Only "=" is valid.
-inline constexpr std::string_view kFlagNameEnds = "=: \t";
-
-// An argument that was not understood, for an error message: without its value, which may be a
-// password. "--name=value" becomes "--name". In the other forms, "***" shows where the value was.
-inline std::string without_flag_value(std::string_view word) {
-  const bool flag = word.starts_with('-');
-  // In a word without a dash, a colon is more likely to be part of an address.
-  const size_t end = flag ? word.find_first_of(kFlagNameEnds) : word.find('=');
-  const std::string name(word.substr(0, end));
-  // Some database clients take a password as -pSECRET.
-  if (name.starts_with("-p") &&
-      name.find_first_not_of("-abcdefghijklmnopqrstuvwxyz") != name.npos) {
-    return "-p***";
+// The same for each URL in a message. A URL begins with its scheme and ends at white space.
+inline std::string redact_urls_in(std::string message) {
+  for (size_t at = message.find("://"); at != std::string::npos; at = message.find("://", at + 1)) {
+    const size_t length = message.find_first_of(" \t\n", at) - at;
+    message.replace(at, length, redact_url_password(message.substr(at, length)));
   }
-  if (end == word.npos || end == word.find_first_not_of('-')) return std::string(word);
-  return flag && word[end] == '=' ? name : name + word[end] + "***";
+  return message;
 }
 
 }  // namespace gatehouse

@@ -40,9 +40,8 @@ size_t edit_distance(std::string_view a, std::string_view b) {
   return row[b.size()];
 }
 
-bool is_misspelling(std::string_view word, std::string_view name) {
-  const std::string letters = without_case_and_separators(word);
-  return typos_between(letters, without_case_and_separators(name)) <= tolerated_typos(letters);
+bool equals_ignoring_separators(std::string_view a, std::string_view b) {
+  return without_case_and_separators(a) == without_case_and_separators(b);
 }
 
 std::string nearest_name(std::string_view word, std::span<const std::string> names) {
@@ -64,6 +63,18 @@ std::string nearest_name(std::string_view word, std::span<const std::string> nam
     if (contains && (containing.empty() || name.size() < containing.size())) containing = name;
   }
   return closest.empty() && letters.size() >= kMinPartLetters ? containing : closest;
+}
+
+std::string nearest_flag(std::string_view argument, std::span<const std::string> names) {
+  argument.remove_prefix(std::min(argument.find_first_not_of('-'), argument.size()));
+  const std::string_view word = argument.substr(0, argument.find_first_of("=: \t"));
+  if (word.size() < 2) return "";
+  std::string nearest = nearest_name(word, names);
+  if (!nearest.empty()) return nearest;
+  for (const std::string& name : names) {
+    if (word.starts_with(name) && name.size() > nearest.size()) nearest = name;
+  }
+  return nearest;
 }
 
 }  // namespace gatehouse

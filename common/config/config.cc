@@ -1,5 +1,7 @@
 #include "common/config/config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <iterator>
@@ -124,6 +126,7 @@ class Loader {
     if (!flags.errors.empty() && !go_on) return flag_failure(schema_, flags.errors.front());
     if (flags.help) return Exit{0, false, help_text(schema_)};
     for (FlagError& error : flags.errors) {
+      if (!error.nearest.empty()) error.message += suggestion("--" + error.nearest);
       mistakes_.push_back({std::move(error.option), std::move(error.message)});
       if (!error.hint.empty()) flags.warnings.push_back(std::move(error.hint));
     }
@@ -211,22 +214,26 @@ class Loader {
   const Option& option(size_t i) const { return schema_.options[i]; }
   bool is_config_file(size_t i) const { return option(i).name == schema_.config_file_option; }
   void warn(std::string text) { settings_.warnings_.push_back(std::move(text)); }
-  void wrong(size_t i, std::string text) { mistakes_.push_back({option(i).name, std::move(text)}); }
+  void wrong(size_t i, std::string text) {
+    mistakes_.push_back({option(i).name, redact_urls_in(std::move(text))});
+  }
 
   // A setting that has no effect where it stands, or as it is spelled.
   struct Ignored {
-    std::string option;   // that it was probably meant to set, or "" if that would change nothing
-    std::string mistake;  // the text if it is refused
-    std::string warning;  // the text if it is not; "" for none
+    std::string option;    // that it would have turned on, or ""
+    std::string mistake;   // the text if it is refused
+    std::string warning;   // the text if it is not; "" for none
+    bool refused = false;  // even by etcd's rules
     bool fails_check = false;
   };
 
-  // etcd's rules let it pass, unless a safeguard would be missing. After all values are settled.
+  // After all values are settled, because a safeguard may be set elsewhere.
   void judge_ignored(bool checking) {
     for (Ignored& each : ignored_) {
       const bool loses_safeguard =
           is_safeguard(schema_, each.option) && !has_effective_value(each.option);
-      if (!schema_.etcd_file_rules || loses_safeguard || (checking && each.fails_check)) {
+      if (!schema_.etcd_file_rules || each.refused || loses_safeguard ||
+          (checking && each.fails_check)) {
         mistakes_.push_back({"", std::move(each.mistake)});
       } else if (!each.warning.empty()) {
         warn(std::move(each.warning));
@@ -290,11 +297,9 @@ class Loader {
     const std::string nearest = nearest_name(word, names);
     if (nearest.empty()) return warn(text);
     const std::string advice = text + suggestion(prefix + nearest);
-    // Scripts have their own variables, such as ETCD_HOSTNAME, that are only a part of some name.
-    const bool meant = has_value && is_misspelling(word, nearest);
-    ignored_.push_back({.option = meant ? option(find_variable(prefix + nearest)).name : "",
-                        .mistake = advice,
-                        .warning = advice});
+    // Scripts and images have their own variables, such as ETCD_CONF_FILE, that resemble ours.
+    const bool meant = equals_ignoring_separators(variable, prefix + nearest);
+    ignored_.push_back({.mistake = advice, .warning = advice, .refused = meant && has_value});
   }
 
   void read_environment(const std::vector<std::string_view>& environment, GivenValues* given) {
@@ -303,7 +308,7 @@ class Loader {
       const auto [name, text] = split_variable(variable);
       const size_t i = find_variable(name);
       if (i == SIZE_MAX) {
-        if (name.starts_with(schema_.env_prefix)) note_unrecognized(name, turns_on(text));
+        if (name.starts_with(schema_.env_prefix)) note_unrecognized(name, !text.empty());
         continue;
       }
       if (text.empty()) {  // as unset, as in etcd
@@ -348,20 +353,34 @@ class Loader {
     items_ = std::move(content->items);
   }
 
-  void note_ignored_keys(const FileContent& content, const std::string& path) {
-    for (const UnknownKey& key : content.unknown) {
-      const std::string advice =
-          key.is_flag ? "; this setting is available only as a flag" : suggestion(key.nearest);
-      ignored_.push_back({.option = key.has_value ? key.option : "",
-                          .mistake = key.place + ": unknown key" + advice,
-                          .warning = key.place + ": unknown key, ignored" + advice,
-                          .fails_check = !key.is_flag});
+  void note_unknown_key(const UnknownKey& key) {
+    const auto& ignored = schema_.ignored_keys;
+    const auto known = std::ranges::find(ignored, key.key, [](const auto& p) { return p.first; });
+    if (known == ignored.end()) {
+      const std::string advice = key.is_flag ? "; this setting is available only as a flag"
+                                 : key.nearest.empty() ? "; correct or remove it"
+                                                       : suggestion(key.nearest);
+      ignored_.push_back({.mistake = fmt::format("{}: unknown key{}", key.place, advice),
+                          .warning = fmt::format("{}: unknown key, ignored{}", key.place, advice),
+                          .refused = key.value != UnknownKey::Value::kNone,
+                          .fails_check = true});
+      return;
     }
+    Ignored note{.warning = key.place + ": unknown key, ignored"};
+    const auto successor = std::ranges::find(schema_.options, known->second, &Option::name);
+    if (successor != schema_.options.end() && key.value == UnknownKey::Value::kOther) {
+      note.option = successor->name;
+      note.mistake = fmt::format("{}: has no effect; set {}", key.place, file_key(*successor));
+    }
+    ignored_.push_back(std::move(note));
+  }
+
+  void note_ignored_keys(const FileContent& content, const std::string& path) {
+    for (const UnknownKey& key : content.unknown) note_unknown_key(key);
     for (const UnknownKey& key : content.misplaced) {
       ignored_.push_back(
-          {.option = key.has_value ? key.option : "",
-           .mistake =
-               key.place + ": options are read only from the first document; move it there"});
+          {.mistake = key.place + ": options are read only from the first document; move it there",
+           .refused = key.value != UnknownKey::Value::kNone});
     }
     for (const auto& [name, place] : content.without_value) {
       if (schema_.etcd_file_rules) {

@@ -144,18 +144,21 @@ struct Schema {
   // Normally, whatever would be ignored is a mistake: an unknown key, a key without a value, an
   // option in a second document, a duration without a unit that is less than a millisecond, or a
   // misspelled variable. '_' in a key means '-'.
-  // By etcd's rules, a key with '_' is unknown, a key without a value has its default, and the rest
-  // gets a warning.
+  // By etcd's rules, a key with '_' is unknown and a key without a value has its default. Only a
+  // value that no release would read is a mistake, as is a variable with wrong separators.
   bool etcd_file_rules = false;
-  // The options whose silent loss would expose or lose data. It is a mistake if one is misspelled
-  // or ignored, even by etcd's rules, or has a doubtful value such as "${NAME}". So is an empty text
-  // or variable, which is what a template leaves of a missing value.
+  // The options whose silent loss would expose or lose data. It is a mistake if one is ignored,
+  // even by etcd's rules, or has a doubtful value such as "${NAME}". So is an empty text or
+  // variable, which is what a template leaves of a missing value.
   std::vector<std::string> safeguards;
   // If not null, excuses an empty safeguard that would make no difference to these settings.
   bool (*may_be_empty)(std::string_view safeguard, Source source,
                        const Settings& settings) = nullptr;
-  // An unknown key that begins with the first text may have been meant as that safeguard.
-  std::vector<std::pair<std::string, std::string>> safeguard_topics;
+  // Keys that etcd's releases know and that have no effect here, each with the safeguard that has
+  // replaced it, or "". They get a warning, unless that safeguard would be missing.
+  std::vector<std::pair<std::string, std::string>> ignored_keys;
+  // For copies of files that were saved before tags such as !ENV were refused.
+  bool drops_yaml_tags = false;
   // Keys of the file that another schema reads: neither looked at nor unknown.
   std::vector<std::string> keys_of_others = {};
 };
@@ -244,15 +247,15 @@ struct Mistake {
 };
 
 // A schema whose program ends in a command, "gatehouse-proxy grpc-proxy start", and the words
-// behind "grpc-proxy": takes the command out of them. As with cobra, flags may stand before it.
+// behind "grpc-proxy": checks that they have the command. As with cobra, flags may precede it.
 // Exit: the help, or another word in its place.
-std::optional<Exit> take_command(const Schema& schema, std::vector<std::string_view>* words);
+std::optional<Exit> check_command(const Schema& schema, std::span<const std::string_view> words);
 
 // Whether the boolean flag is given, whatever else is wrong with the command line.
 bool has_flag(const Schema& schema, const Input& input, std::string_view name);
 
 // What --check-config begins with: load() that a mistake does not end. An option whose value is
-// wrong has its default. An unknown key is a mistake even by etcd's rules. Exit: the help.
+// wrong has its default. An unknown key is a mistake even without a value. Exit: the help.
 struct Checked {
   Settings settings;
   std::vector<Mistake> mistakes;

@@ -13,6 +13,7 @@
 #include <system_error>
 
 #include "common/base/ascii.h"
+#include "common/base/redact.h"
 #include "common/base/saved_text.h"
 #include "common/base/spelling.h"
 #include "common/base/trim.h"
@@ -60,8 +61,6 @@ std::string paste_hint(const std::string& text) {
   return "";
 }
 
-std::string last_part(const std::string& key) { return key.substr(key.rfind('.') + 1); }
-
 // YAML takes a line such as "password:secret" for a key.
 std::string without_value(const std::string& key) {
   const size_t separator = key.find_first_of(":= ");
@@ -69,9 +68,11 @@ std::string without_value(const std::string& key) {
   return has_more ? key.substr(0, separator + 1) + "..." : key;
 }
 
-bool has_value(const YAML::Node& node) {
-  if (node.IsScalar()) return !node.Scalar().empty() && node.Scalar() != "false";
-  return node.size() > 0;
+UnknownKey::Value kind_of_value(const YAML::Node& node) {
+  using enum UnknownKey::Value;
+  if (!node.IsScalar()) return node.size() > 0 ? kOther : kNone;
+  if (node.Scalar().empty()) return kNone;
+  return node.Scalar() == "false" ? kFalse : kOther;
 }
 
 // etcd's files hold durations as integers, in nanoseconds.
@@ -179,7 +180,7 @@ class Reader {
   }
   void wrong(const YAML::Node& node, const std::string& key, const std::string& what,
              const std::string& option = "") {
-    content_.mistakes.push_back({option, place(node, key) + ": " + what});
+    content_.mistakes.push_back({option, place(node, key) + ": " + redact_urls_in(what)});
   }
 
   // Built on first use, because every item of a list has a reader, and only misspellings need it.
@@ -189,21 +190,8 @@ class Reader {
   }
 
   UnknownKey unknown_key(const YAML::Node& name, const YAML::Node& node, const std::string& key) {
-    UnknownKey unknown = unknown_key_by_spelling(name, node, key);
-    if (is_safeguard(schema_, unknown.option)) return unknown;
-    std::string words = key;
-    std::ranges::replace(words, '_', '-');
-    for (const auto& [start, safeguard] : schema_.safeguard_topics) {
-      if (!words.starts_with(start) && !last_part(words).starts_with(start)) continue;
-      unknown.option = safeguard;
-      break;
-    }
-    return unknown;
-  }
-
-  UnknownKey unknown_key_by_spelling(const YAML::Node& name, const YAML::Node& node,
-                                     const std::string& key) {
-    UnknownKey unknown{.place = place(name, without_value(key)), .has_value = has_value(node)};
+    UnknownKey unknown{
+        .key = key, .place = place(name, without_value(key)), .value = kind_of_value(node)};
     if (name.Scalar().starts_with(kNoBreakSpace)) {
       unknown.place += " (indented with no-break spaces)";
     }
@@ -211,35 +199,24 @@ class Reader {
     constexpr size_t kMaxSuggestions = 100;
     if (content_.unknown.size() + content_.misplaced.size() >= kMaxSuggestions) return unknown;
     const auto& options = schema_.options;
-    auto meant = std::ranges::find(options, key, &Option::name);
-    if (meant == options.end()) meant = safeguard_without_key(key);
-    if (meant == options.end()) {
-      unknown.nearest = nearest_name(key, known());
-      if (unknown.nearest.empty()) return unknown;
-      meant = std::ranges::find(options, unknown.nearest, file_key);
-    }
-    if (meant == options.end()) return unknown;
-    unknown.nearest = file_key(*meant);  // perhaps in a section
-    unknown.is_flag = unknown.nearest.empty();
-    // The end of a longer name, such as "hostname", is worth only a suggestion.
-    if (unknown.is_flag || meant->name.starts_with(key) ||
-        is_misspelling(last_part(key), last_part(unknown.nearest))) {
-      unknown.option = meant->name;
-    }
+    const auto flag = std::ranges::find(options, key, &Option::name);
+    // A flag's key may be in a section.
+    unknown.nearest = flag != options.end() ? file_key(*flag) : nearest_name(key, known());
+    unknown.is_flag = flag != options.end() && unknown.nearest.empty();
     return unknown;
   }
 
-  // Such as --client-crl-file for "client-transport-security.crl-file", which files do not have.
-  std::vector<Option>::const_iterator safeguard_without_key(const std::string& key) const {
-    std::string words = last_part(key);
-    std::ranges::replace(words, '_', '-');
-    return std::ranges::find_if(schema_.options, [&](const Option& option) {
-      return option.key == kNoKey && is_safeguard(schema_, option.name) &&
-             words.find('-') != std::string::npos && option.name.ends_with(words);
-    });
+  // Other programs give a tag such as !ENV a meaning. Without it, the value would be a wrong one.
+  bool refuse_tag(const YAML::Node& node, const std::string& key, const std::string& option = "") {
+    if (schema_.drops_yaml_tags || !has_foreign_tag(node)) return false;
+    // The tag is not quoted, because it may be a password that begins with '!'.
+    wrong(node, key, "YAML tags are not supported; write the value, in quotes if it begins with !",
+          option);
+    return true;
   }
 
   void read_map(const YAML::Node& map, const std::string& prefix) {
+    if (refuse_tag(map, "")) return;
     const auto entries = merged_entries(map);
     std::set<std::string> written;
     for (const auto& pair : entries) written.insert(prefix + ascii::lower(pair.first.Scalar()));
@@ -249,6 +226,7 @@ class Reader {
         wrong(pair.first, prefix, "a key must be a plain word");
         continue;
       }
+      if (refuse_tag(pair.first, "")) continue;
       // etcd's reader does not mind the case of keys; ours are in small letters.
       std::string key = prefix + ascii::lower(pair.first.Scalar());
       std::string hyphenated = key;
@@ -289,6 +267,7 @@ class Reader {
   }
 
   void read_items(const YAML::Node& name, const YAML::Node& node) {
+    if (refuse_tag(node, schema_.items.key)) return;
     if (node.IsNull()) {
       content_.list_key = std::max(content_.list_key, ListKey::kWithoutValue);
       return content_.without_value.push_back({"", place(name, schema_.items.key)});
@@ -332,6 +311,10 @@ class Reader {
                    const std::string& key) {
     if (node.IsNull()) return note_empty(index, name, key);
     const Option& option = schema_.options[index];
+    if (refuse_tag(node, key, option.name)) return;
+    for (const auto& element : node) {
+      if (refuse_tag(node.IsMap() ? element.second : YAML::Node(element), key, option.name)) return;
+    }
     const bool scalar = node.IsScalar() && !option.verbatim;
     Result<Value> value = scalar ? from_scalar(option, node) : from_other(option, node);
     if (!value.ok()) return wrong(name, key, value.status().message(), option.name);
@@ -441,6 +424,7 @@ bool is_safeguard(const Schema& schema, std::string_view option) {
 Schema item_schema(const Schema& schema) {
   Schema item;
   item.safeguards = schema.safeguards;
+  item.drops_yaml_tags = schema.drops_yaml_tags;
   item.options = schema.items.options;
   if (!schema.items.nested.empty()) item.items = schema.items.nested.front();
   for (const Option& option : schema.options) {

@@ -18,11 +18,12 @@ struct FileValue {
 
 // A key that sets no option, because it is unknown or stands in a further document.
 struct UnknownKey {
+  enum class Value : uint8_t { kNone, kFalse, kOther };  // kNone includes "", [] and {}
+  std::string key;                                       // with its sections, in lower case
   std::string place;     // "<file>:<line>: <key>"
+  Value value = Value::kNone;
   bool is_flag = false;  // there is a flag of this name, which files do not have
   std::string nearest;   // the key that was probably meant, or ""
-  std::string option;    // the name of the option that was probably meant, or ""
-  bool has_value = true;  // other than nothing, "" or false
 };
 
 struct KeyWithoutValue {

@@ -1,5 +1,7 @@
 #include "common/config/flags.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "common/base/redact.h"
@@ -65,21 +67,31 @@ std::string expected_form(const Option& option) {
 class Parser {
  public:
   Parser(const Schema& schema, std::span<const std::string_view> arguments)
-      : schema_(schema), rest_(arguments) {
+      : schema_(schema), rest_(arguments), last_position_(arguments.size()) {
     flags_.values.resize(schema.options.size());
+    // Of "gatehouse-proxy grpc-proxy start", the arguments include only the last word.
+    if (const auto words = static_cast<size_t>(std::ranges::count(schema.program, ' '))) {
+      command_ = std::string_view(schema.program).substr(schema.program.rfind(' ') + 1);
+      last_position_ += words - 1;
+    }
   }
 
   Flags run() {
     while (!rest_.empty() && !flags_.help) {
       const std::string_view word = rest_.front();
+      rest_ = rest_.subspan(1);
+      if (!command_.empty() && word == command_) {
+        command_ = {};
+        previous_ = nullptr;
+        continue;
+      }
       if (word.size() < 2 || word[0] != '-') {
-        stray_word(word);
+        stray_word(position());
         break;
       }
       previous_ = nullptr;
-      rest_ = rest_.subspan(1);
       if (word == "--") {
-        if (!rest_.empty()) stray_word(rest_.front());
+        if (!rest_.empty()) stray_word(position() + 1);
         break;
       }
       if (go()) {
@@ -89,11 +101,7 @@ class Parser {
       } else {
         // pflag's shorthands: none but -h is defined.
         flags_.help = word[1] == 'h';
-        if (!flags_.help) {
-          fail("unknown shorthand flag: '" + std::string(1, word[1]) + "' in " +
-               without_flag_value(word));
-          flags_.errors.back().nearest = nearest_flag(word.substr(1));
-        }
+        if (!flags_.help) fail_at_argument("unknown shorthand flag", word);
       }
     }
     return std::move(flags_);
@@ -103,21 +111,25 @@ class Parser {
   bool go() const { return schema_.syntax == Syntax::kGoFlag; }
 
   void fail(std::string message, const std::string& option = "") {
-    flags_.errors.push_back({go() ? 2 : 1, std::move(message), true, option});
+    flags_.errors.push_back({go() ? 2 : 1, redact_urls_in(std::move(message)), true, option});
   }
 
-  std::string nearest_flag(std::string_view word) const {
+  // Of the word that was just taken, as the shell counts: $1 is the first after the program.
+  size_t position() const { return last_position_ - rest_.size(); }
+
+  // An argument that was not understood is never quoted, because it may hold a password.
+  void fail_at_argument(std::string_view what, std::string_view argument) {
     std::vector<std::string> names;
     for (const Option& option : schema_.options) {
       if (!option.hidden) names.push_back(option.name);
     }
-    return nearest_name(word.substr(0, word.find_first_of(kFlagNameEnds)), names);
+    fail(fmt::format("{}: argument {}", what, position()));
+    flags_.errors.back().nearest = nearest_flag(argument, names);
   }
 
   // The next word may be the value of a flag that nobody knows.
-  void fail_at_unknown(const Word& word, std::string message) {
-    fail(std::move(message));
-    flags_.errors.back().nearest = nearest_flag(word.name);
+  void fail_at_unknown(const Word& word) {
+    fail_at_argument(go() ? "flag provided but not defined" : "unknown flag", word.name);
     if (!word.value.has_value() && !rest_.empty() && !rest_.front().starts_with('-')) {
       rest_ = rest_.subspan(1);
     }
@@ -125,15 +137,8 @@ class Parser {
 
   // etcd parses with Go's rules, where the first other word ends the flags, and then refuses it.
   // With pflag's rules other words may stand anywhere; no program of ours takes any.
-  void stray_word(std::string_view word) {
-    // It may be a password, or part of one.
-    const bool secret = previous_ != nullptr && previous_->secret;
-    const std::string shown = quote(secret ? "***" : without_flag_value(word));
-    if (go()) {
-      flags_.errors.push_back({1, shown + " is not a valid flag", false});
-    } else {
-      fail("unknown command " + shown + " for " + quote(schema_.program));
-    }
+  void stray_word(size_t at) {
+    flags_.errors.push_back({1, fmt::format("argument {} is not a valid flag", at), !go()});
     if (previous_ != nullptr && previous_->type == Type::kList) {
       flags_.errors.back().hint =
           "--" + previous_->name + " takes a list; separate its values with commas, not spaces";
@@ -171,14 +176,13 @@ class Parser {
   void go_flag(std::string_view text) {
     const size_t dashes = text[1] == '-' ? 2 : 1;
     const std::optional<Word> word = split_word(text.substr(dashes));
-    if (!word.has_value()) return fail("bad flag syntax: " + without_flag_value(text));
+    if (!word.has_value()) return fail_at_argument("bad flag syntax", text);
     const std::string name(word->name);
     const size_t index = find(name);
     if (index == SIZE_MAX) {
       flags_.help = name == "help" || name == "h";
-      if (flags_.help) return;
-      return fail_at_unknown(
-          *word, "flag provided but not defined: -" + without_flag_value(text).substr(dashes));
+      if (!flags_.help) fail_at_unknown(*word);
+      return;
     }
     const Option& option = schema_.options[index];
     const std::optional<std::string_view> value = value_of(*word, option);
@@ -208,11 +212,11 @@ class Parser {
   // github.com/spf13/pflag, which cobra uses.
   void cobra_flag(std::string_view text) {
     const std::optional<Word> word = split_word(text.substr(2));
-    if (!word.has_value()) return fail("bad flag syntax: " + without_flag_value(text));
+    if (!word.has_value()) return fail_at_argument("bad flag syntax", text);
     const size_t index = find(word->name);
     if (index == SIZE_MAX) {
       flags_.help = word->name == "help";
-      if (!flags_.help) fail_at_unknown(*word, "unknown flag: " + without_flag_value(text));
+      if (!flags_.help) fail_at_unknown(*word);
       return;
     }
     const Option& option = schema_.options[index];
@@ -238,6 +242,8 @@ class Parser {
 
   const Schema& schema_;
   std::span<const std::string_view> rest_;
+  size_t last_position_;
+  std::string_view command_;          // skipped once; "" if the program has none
   const Option* previous_ = nullptr;  // of the flag just before rest_, if that is known
   Flags flags_;
 };

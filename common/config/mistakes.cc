@@ -4,6 +4,8 @@
 #include <system_error>
 #include <utility>
 
+#include "common/base/redact.h"
+
 namespace gatehouse::config {
 
 namespace fs = std::filesystem;
@@ -16,6 +18,7 @@ Mistakes::Mistakes(const Settings& settings, std::vector<Mistake> found)
 
 void Mistakes::add(std::string_view option, std::string text) {
   if (is_unread(option)) return;
+  text = redact_urls_in(std::move(text));
   const std::string& line = option.empty() ? "" : settings_->line_of(option);
   all_.push_back({std::string(option), line.empty() ? std::move(text) : line + ": " + text});
 }

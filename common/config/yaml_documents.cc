@@ -134,6 +134,15 @@ std::string with_joined_surrogates(const std::string& text) {
 
 }  // namespace
 
+bool has_foreign_tag(const YAML::Node& node) {
+  constexpr std::string_view kStandard = "tag:yaml.org,2002:";
+  std::string_view tag = node.Tag();
+  // yaml-cpp gives "?" to a node without a tag, and "!" to a quoted scalar.
+  if (!tag.starts_with(kStandard)) return !tag.empty() && tag != "?" && tag != "!";
+  tag.remove_prefix(kStandard.size());
+  return !std::set<std::string_view>{"str", "int", "float", "bool", "seq", "map"}.contains(tag);
+}
+
 YamlEntries merged_entries(const YAML::Node& map) {
   int merges = 0;
   return merge(map, merges);

@@ -1,4 +1,4 @@
-// The parts of YAML that yaml-cpp leaves to its caller: multiple documents and merge keys.
+// The parts of YAML that yaml-cpp leaves to its caller: multiple documents, merge keys and tags.
 #pragma once
 
 #include <yaml-cpp/yaml.h>
@@ -21,6 +21,9 @@ std::vector<YAML::Node> load_documents(const std::string& text);
 // Throws YAML::Exception for a quote that is never closed. If the text ends in a line break, yaml-cpp
 // would take all later lines as part of that value.
 void check_quotes(const std::string& text);
+
+// Whether the node has a tag other than those of YAML's plain types, such as !!str.
+bool has_foreign_tag(const YAML::Node& node);
 
 // The keys and values of a mapping, with "<<" replaced by the entries it refers to. Explicit keys
 // override merged ones, and earlier merges override later ones. Throws YAML::Exception for a merge

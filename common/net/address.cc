@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/redact.h"
 
 namespace gatehouse::net {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 constexpr char kMissingPort[] = "missing port; use host:port";
 
 Status bad(std::string_view text, const char* what) {
-  return invalid_argument("address \"" + std::string(text) + "\": " + what);
+  return invalid_argument("address \"" + redact_url_password(std::string(text)) + "\": " + what);
 }
 
 bool take_prefix(std::string_view& text, std::string_view prefix) {

@@ -1,10 +1,14 @@
 #include "ctl/cli/dispatch.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdio>
+#include <numeric>
 
 #include "common/base/redact.h"
 #include "common/base/spelling.h"
+#include "common/base/terminal_text.h"
 #include "common/net/address.h"
 #include "ctl/cli/help.h"
 #include "ctl/cli/invocation.h"
@@ -58,22 +62,23 @@ std::optional<size_t> first_word(const CommandPath& path, std::span<const std::s
 
 int report(const Exit& exit, const CommandPath& path, const std::string& program) {
   std::fflush(stdout);
-  if (!exit.message.empty()) std::fprintf(stderr, "Error: %s\n", exit.message.c_str());
+  const std::string message = escape_for_terminal(redact_urls_in(exit.message));
+  if (!message.empty()) std::fprintf(stderr, "Error: %s\n", message.c_str());
   if (exit.usage) std::fprintf(stderr, "%s\n", usage_text(path, program).c_str());
   return exit.code;
 }
 
 Exit usage_error(std::string message) { return {kExitError, std::move(message), true}; }
 
-// For a misspelled flag, the right name helps more than the list of all flags.
-Exit flag_error(const Status& status, const FlagValues& values, const std::string& called) {
-  const std::string& message = status.message();
-  if (!message.starts_with("unknown ")) return usage_error(message);
-  std::string word = message.substr(message.rfind(" -") + 1);
-  word = word.substr(0, word.find_first_of(kFlagNameEnds));
+// The error of parse_words() for found.arguments[at]. For a misspelled flag, the right name helps
+// more than the list of all flags.
+Exit flag_error(const Status& status, const Found& found, size_t at, const std::string& called) {
+  const std::string& what = status.message();
+  if (!what.starts_with("unknown ") && !what.starts_with("bad flag")) return usage_error(what);
+  const std::string message = fmt::format("{}: argument {}", what, found.positions[at]);
   std::vector<std::string> names;
-  for (const Flag* flag : values.all()) names.emplace_back(flag->name);
-  const std::string nearest = word.size() > 2 ? nearest_name(word, names) : "";
+  for (const Flag* flag : flags_of(found.path)) names.emplace_back(flag->name);
+  const std::string nearest = nearest_flag(found.arguments[at], names);
   if (nearest.empty()) return usage_error(message);
   return {kExitError,
           message + "\nDid you mean --" + nearest + "?\nRun '" + called + " --help' for usage."};
@@ -158,7 +163,8 @@ std::vector<const Flag*> flags_of(const CommandPath& path) {
 }
 
 Found find_command(const Command& root, std::span<const std::string> arguments) {
-  Found found{{&root}, {arguments.begin(), arguments.end()}};
+  Found found{{&root}, {arguments.begin(), arguments.end()}, std::vector<size_t>(arguments.size())};
+  std::iota(found.positions.begin(), found.positions.end(), 1);
   while (true) {
     const std::optional<size_t> at = first_word(found.path, found.arguments);
     if (!at) return found;
@@ -166,15 +172,15 @@ Found find_command(const Command& root, std::span<const std::string> arguments) 
     if (next == nullptr) return found;
     found.path.push_back(next);
     found.arguments.erase(found.arguments.begin() + static_cast<ptrdiff_t>(*at));
+    found.positions.erase(found.positions.begin() + static_cast<ptrdiff_t>(*at));
   }
 }
 
-std::string unknown_command(const Command& root, const std::string& program,
-                            const std::string& word) {
-  std::string text =
-      "unknown command " + go_quote(without_flag_value(word)) + " for " + go_quote(program);
+std::string unknown_command(const Command& parent, const std::string& called,
+                            const std::string& word, size_t position) {
+  std::string text = fmt::format("unknown command for {}: argument {}", go_quote(called), position);
   std::string near;
-  for (const Command& command : root.commands) {
+  for (const Command& command : parent.commands) {
     // These are close to most short words, and would change etcdctl's suggestions.
     const size_t typos =
         command.name == "du" || command.name == "top" || command.name == "cert" ? 1 : kNearDistance;
@@ -196,19 +202,24 @@ int run_program(const Command& root, const std::string& program,
     // The program itself: a word is a command that there is not, whatever flags follow.
     const std::optional<size_t> word = first_word(found.path, found.arguments);
     if (word) {
-      const std::string text = unknown_command(root, program, found.arguments[*word]);
+      const std::string text =
+          unknown_command(root, program, found.arguments[*word], found.positions[*word]);
       std::fprintf(stderr, "Error: %s\nRun '%s --help' for usage.\n", text.c_str(),
                    program.c_str());
       return kExitError;
     }
   }
   if (const Status status = parse_words(found.arguments, values, parsed); !status.ok()) {
-    return report(flag_error(status, values, called_as(found.path, program)), found.path, program);
+    const size_t at = found.arguments.size() - parsed.words.size();
+    return report(flag_error(status, found, at, called_as(found.path, program)), found.path,
+                  program);
   }
   if (!parsed.help && command.run == nullptr && !parsed.words.empty()) {
     // With help and exit code 0, a script would take `snapshot svae` for a success.
-    const std::string text = "unknown command " + go_quote(without_flag_value(parsed.words[0])) +
-                             " for " + go_quote(called_as(found.path, program));
+    const std::string& word = parsed.words[0];
+    const auto at = std::ranges::find(found.arguments, word) - found.arguments.begin();
+    const std::string text = unknown_command(command, called_as(found.path, program), word,
+                                             found.positions[static_cast<size_t>(at)]);
     return report(usage_error(text), found.path, program);
   }
   if (parsed.help || command.run == nullptr) {

@@ -16,15 +16,17 @@ namespace gatehouse::ctl {
 struct Found {
   CommandPath path;
   std::vector<std::string> arguments;
+  std::vector<size_t> positions;  // of each of them on the command line, from 1
 };
 Found find_command(const Command& root, std::span<const std::string> arguments);
 
 // The flags of the last of `path`: its own, then those shared from above.
 std::vector<const Flag*> flags_of(const CommandPath& path);
 
-// `unknown command "comp" for "gatehousectl"` with what may have been meant.
-std::string unknown_command(const Command& root, const std::string& program,
-                            const std::string& word);
+// The error for the word at `position`, which is no command of `parent`, with what may have been
+// meant. The word is not quoted, because it may be a misplaced password.
+std::string unknown_command(const Command& parent, const std::string& called,
+                            const std::string& word, size_t position);
 
 // Runs it and prints its error; the process's exit code.
 int run_program(const Command& root, const std::string& program,

@@ -1,10 +1,11 @@
 #include "ctl/cli/flags.h"
 
+#include <fmt/format.h>
+
 #include <charconv>
 
 #include "common/base/check.h"
 #include "common/base/duration.h"
-#include "common/base/redact.h"
 #include "common/base/text_list.h"
 #include "ctl/cli/go_text.h"
 
@@ -205,15 +206,13 @@ Status set_named(const Flag& flag, std::string_view text, FlagValues& values) {
 Status parse_long(std::string_view argument, const std::string* next, FlagValues& values,
                   ParsedWords& parsed, size_t& used) {
   const std::string_view body = argument.substr(2);
-  if (body[0] == '-' || body[0] == '=') {
-    return invalid_argument("bad flag syntax: " + without_flag_value(argument));
-  }
+  if (body[0] == '-' || body[0] == '=') return invalid_argument("bad flag syntax");
   const size_t equals = body.find('=');
   const std::string_view name = body.substr(0, equals);
   const Flag* flag = values.find(name);
   if (flag == nullptr) {
     if (name == "help") return parsed.help = true, Status();
-    return invalid_argument("unknown flag: " + without_flag_value(argument));
+    return invalid_argument("unknown flag");
   }
   if (equals != std::string_view::npos) return set_named(*flag, body.substr(equals + 1), values);
   if (flag->kind == FlagKind::kBool) return set_named(*flag, "true", values);
@@ -227,13 +226,11 @@ Status parse_short(std::string_view argument, const std::string* next, FlagValue
   std::string_view letters = argument.substr(1);
   while (!letters.empty()) {
     const char letter = letters[0];
-    const std::string in =
-        "'" + std::string(1, letter) + "' in " + without_flag_value("-" + std::string(letters));
     letters.remove_prefix(1);
     const Flag* flag = values.find(letter);
     if (flag == nullptr) {
       if (letter == 'h') return parsed.help = true, Status();
-      return invalid_argument("unknown shorthand flag: " + in);
+      return invalid_argument("unknown shorthand flag");
     }
     if (letters.size() > 1 && letters[0] == '=') {
       return set_named(*flag, letters.substr(1), values);
@@ -243,7 +240,9 @@ Status parse_short(std::string_view argument, const std::string* next, FlagValue
       continue;
     }
     if (!letters.empty()) return set_named(*flag, letters, values);
-    if (next == nullptr) return invalid_argument("flag needs an argument: " + in);
+    if (next == nullptr) {
+      return invalid_argument(fmt::format("flag needs an argument: '{0}' in -{0}", letter));
+    }
     used = 2;
     return set_named(*flag, *next, values);
   }
@@ -264,12 +263,17 @@ Status parse_words(std::span<const std::string> arguments, FlagValues& values,
                           arguments.end());
       return {};
     }
+    Status status;
     if (argument.starts_with("--")) {
-      GATEHOUSE_RETURN_IF_ERROR(parse_long(argument, next, values, parsed, used));
+      status = parse_long(argument, next, values, parsed, used);
     } else if (argument.size() > 1 && argument[0] == '-') {
-      GATEHOUSE_RETURN_IF_ERROR(parse_short(argument, next, values, parsed, used));
+      status = parse_short(argument, next, values, parsed, used);
     } else {
       parsed.words.push_back(argument);
+    }
+    if (!status.ok()) {
+      parsed.words.assign(arguments.begin() + static_cast<ptrdiff_t>(i), arguments.end());
+      return status;
     }
     i += used;
   }

@@ -61,7 +61,7 @@ struct ParsedWords {
   bool help = false;           // --help or -h
 };
 
-// InvalidArgument in pflag's words: "unknown flag: --x", "flag needs an argument: 'w' in -w".
+// Fails in pflag's words, but quotes no unknown flag. `words` then begins at the argument at fault.
 Status parse_words(std::span<const std::string> arguments, FlagValues& values, ParsedWords& parsed);
 
 // "--limit", or "-w, --write-out" where there is a shorthand.

@@ -1,5 +1,6 @@
 #include "ctl/cli/invocation.h"
 
+#include <fmt/format.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -14,7 +15,9 @@
 #include <map>
 #include <sstream>
 
+#include "common/base/redact.h"
 #include "common/base/spelling.h"
+#include "common/base/text_list.h"
 #include "ctl/cli/json.h"
 
 extern char** environ;  // NOLINT: POSIX
@@ -160,7 +163,7 @@ Exit Invocation::prepare_output() {
       const std::string_view name = flag.name;
       const bool secret = name == "password" || name == "auth-jwt-token" ||
                           (name == "user" && value.find(':') != std::string::npos);
-      in_force[variable_of(flag)] = secret && !value.empty() ? "***" : std::move(value);
+      in_force[variable_of(flag)] = secret && !value.empty() ? "***" : redact_url_password(value);
     }
     for (const auto& [name, value] : in_force) {
       std::fprintf(stderr, "%s=%s\n", name.c_str(), value.c_str());
@@ -225,6 +228,12 @@ Exit Invocation::endpoints(std::vector<std::string>& list) const {
     while (text.starts_with(' ')) text.remove_prefix(1);
     while (text.ends_with(' ')) text.remove_suffix(1);
     list.emplace_back(text);
+  }
+  // Many commands print their endpoints. The list is joined because a password may have a comma.
+  const std::string all = join_with(list, ",");
+  if (!all.contains("unix:") && !all.contains("unixs:") && redact_url_password(all) != all) {
+    return bad_arguments(fmt::format("--endpoints {}: a URL cannot have a password; use --user",
+                                     redact_url_password(all)));
   }
   return {};
 }

@@ -1,5 +1,7 @@
 #include "ctl/cli/words.h"
 
+#include <fmt/format.h>
+
 #include "ctl/cli/go_text.h"
 
 namespace gatehouse::ctl {
@@ -57,8 +59,8 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
 
 Exit refuse_extra_words(std::span<const std::string> words, size_t limit, std::string_view advice) {
   if (words.size() <= limit) return {};
-  return bad_arguments("unexpected argument " + go_quote(words[limit]) +
-                       (advice.empty() ? "" : "; ") + std::string(advice));
+  return bad_arguments(fmt::format("unexpected argument {} of the command, not counting flags{}{}",
+                                   limit + 1, advice.empty() ? "" : "; ", advice));
 }
 
 Exit refuse_pattern(const std::string& prefix) {

@@ -18,7 +18,7 @@ namespace gatehouse::ctl {
 //   put "a\tb" 'c d' e"f  ->  put, a<TAB>b, c d, e"f
 Result<std::vector<std::string>> split_words(std::string_view line);
 
-// Fails if there are more than `limit` words, and names the first extra one. `advice` may be empty.
+// Fails if there are more than `limit` words, without quoting any. `advice` may be empty.
 Exit refuse_extra_words(std::span<const std::string> words, size_t limit, std::string_view advice);
 
 // Fails for a key prefix that ends with '*'. It would match nothing, which looks like success.

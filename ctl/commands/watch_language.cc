@@ -1,5 +1,7 @@
 #include "ctl/commands/watch_language.h"
 
+#include <fmt/format.h>
+
 #include "common/base/trim.h"
 #include "ctl/cli/words.h"
 #include "ctl/commands/kv.h"
@@ -68,6 +70,10 @@ Exit parse_watch_line(std::string_view line, const std::vector<Flag>& flags,
   ParsedWords read;
   const std::vector<std::string> arguments(words->begin() + 1, words->end());
   const Status status = parse_words(arguments, values, read);
+  if (status.message().starts_with("unknown ")) {
+    const size_t position = words->size() - read.words.size();
+    return bad_arguments(fmt::format("{}: argument {}", status.message(), position));
+  }
   if (!status.ok()) return bad_arguments(status.message());
   CTL_RETURN_IF_FAILED(parse_watch_words(read.words, read.dash, environment, parsed.words));
   const Exit made = watch_request(values, parsed.words, parsed.request);

@@ -224,8 +224,11 @@ bool may_be_empty(std::string_view safeguard, config::Source source,
   if (safeguard.starts_with("backup-s3-"))
     return !settings.string("backup-to").starts_with("s3://");
   if (safeguard.ends_with("trusted-ca-file")) {
-    const char* const certificate = safeguard.starts_with("peer-") ? "peer-cert-file" : "cert-file";
-    return source == config::Source::kFile || settings.string(certificate).empty();
+    const std::string side = safeguard.starts_with("peer-") ? "peer-" : "";
+    const std::string auth = side + "client-cert-auth";
+    const bool declined = settings.is_set(auth) && !settings.boolean(auth);
+    return declined || source == config::Source::kFile ||
+           settings.string(side + "cert-file").empty();
   }
   return safeguard != "backup-to" && safeguard != "audit-log";
 }
@@ -374,10 +377,18 @@ config::Schema option_schema() {
   // A key that etcd ignores, such as data_dir, must not take effect when a member replaces it.
   schema.etcd_file_rules = true;
   schema.may_be_empty = may_be_empty;
-  schema.safeguard_topics = {{"backup", "backup-to"},
-                             {"audit", "audit-log"},
-                             {"client-transport", "trusted-ca-file"},
-                             {"peer-transport", "peer-trusted-ca-file"}};
+  schema.ignored_keys = {{"client-transport-security.ca-file", "trusted-ca-file"},
+                         {"peer-transport-security.ca-file", "peer-trusted-ca-file"},
+                         // Older samples have this key, although etcd never read it.
+                         {"peer-transport-security.peer-client-cert-auth", "peer-trusted-ca-file"},
+                         {"client-transport-security.skip-client-san-verification", ""},
+                         {"discovery-config.client.auth.token", ""},
+                         {"discovery-config.client.max-recv-bytes", ""},
+                         {"discovery-config.client.max-request-bytes", ""},
+                         {"discovery-config.client.secure.server-name", ""},
+                         {"discovery-fallback", ""},
+                         {"grpc-additional-server-options", ""},
+                         {"log-output", ""}};
   schema.safeguards = {"client-cert-auth",
                        "trusted-ca-file",
                        "client-crl-file",

@@ -218,7 +218,7 @@ Exit check_config(const config::Schema& schema, const config::Input& input) {
 
 ParsedOptions parse_options(std::vector<std::string_view> words) {
   const config::Schema options = schema();
-  if (std::optional<Exit> exit = config::take_command(options, &words)) return *std::move(exit);
+  if (std::optional<Exit> exit = config::check_command(options, words)) return *std::move(exit);
   config::Input input;
   input.arguments = std::move(words);
   if (config::has_flag(options, input, "check-config")) return check_config(options, input);

@@ -52,7 +52,7 @@ ParsedOptions parse(CommandLine command_line, const config::Input& input) {
 // `words` are those after "grpc-proxy". As with cobra, flags may stand before "start", too.
 ParsedOptions parse_grpc_proxy(config::Input input) {
   const config::Schema schema = option_schema(CommandLine::kSubCommand);
-  if (std::optional<Exit> exit = config::take_command(schema, &input.arguments)) {
+  if (std::optional<Exit> exit = config::check_command(schema, input.arguments)) {
     return *std::move(exit);
   }
   return parse(CommandLine::kSubCommand, input);

@@ -77,8 +77,8 @@ TEST(Flags, SaysWhatIsWrong) {
   const auto message = [](std::vector<std::string> arguments) {
     return Parse(std::move(arguments)).status.message();
   };
-  EXPECT_EQ(message({"--bogus"}), "unknown flag: --bogus");
-  EXPECT_EQ(message({"-v"}), "unknown shorthand flag: 'v' in -v");
+  EXPECT_EQ(message({"--bogus"}), "unknown flag");
+  EXPECT_EQ(message({"-v"}), "unknown shorthand flag");
   EXPECT_EQ(message({"--limit"}), "flag needs an argument: --limit");
   EXPECT_EQ(message({"-iw"}), "flag needs an argument: 'w' in -w");
   EXPECT_EQ(message({"--limit=zz"}), R"(invalid argument "zz" for "--limit" flag: )"
@@ -119,11 +119,11 @@ TEST(FindCommand, FullNamesPrefixesAndFlagsBefore) {
 }
 
 TEST(FindCommand, Suggestions) {
-  EXPECT_EQ(
-      unknown_command(command_table(), "ctl", "comp"),
-      "unknown command \"comp\" for \"ctl\"\n\nDid you mean this?\n\tcompaction\n\tcompletion\n");
-  EXPECT_EQ(unknown_command(command_table(), "ctl", "bogus"),
-            "unknown command \"bogus\" for \"ctl\"");
+  EXPECT_EQ(unknown_command(command_table(), "ctl", "comp", 1),
+            "unknown command for \"ctl\": argument 1\n\nDid you mean this?\n\tcompaction\n"
+            "\tcompletion\n");
+  EXPECT_EQ(unknown_command(command_table(), "ctl", "bogus", 3),
+            "unknown command for \"ctl\": argument 3");
 }
 
 // Of every command: its initial flag values parse, its names are distinct, and it has a summary.

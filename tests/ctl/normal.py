@@ -11,6 +11,10 @@ import time
 REASON = re.compile(r"(?<=context deadline exceeded): [^()\"\n]*(?:\([^()\"]*\))?")
 # Ours warns of these, where the stock tool says nothing. tests/e2e/mistakes_test.py checks the warnings.
 OWN_WARNING = re.compile(r"Warning: (member \w+ has not started|--password has no|no --user was)")
+# Ours gives the position of an argument that it did not understand, where the stock tool quotes it, and has more advice.
+OWN_WORDS = ((re.compile(r"(unknown (?:shorthand )?flag): .*"), r"\1"),
+             (re.compile(r'unknown command (?:"[^"]*" )?(for "[^"]*")(?:: argument \d+)?'), r"unknown command \1"),
+             (re.compile(r"(empty password);.*"), r"\1"))
 DURATION = re.compile(r"(?<![0-9A-Za-z.])(?:[0-9.]+(?:h|ms|µs|ns|m|s))+(?![0-9A-Za-z])")
 
 
@@ -142,6 +146,8 @@ class Side:
         text = re.split(r"^Usage:$", text, maxsplit=1, flags=re.M)
         # The stock tool reports a conflict as a log line, and ours as an error.
         said = re.sub(r"(?m)^.*conflicting environment variable.*?(ETCDCTL_\w+).*$", r"<conflict with \1>", text[0])
+        for pattern, common in OWN_WORDS:
+            said = pattern.sub(common, said)
         lines = [line for line in said.splitlines() if not line.startswith(("{", "stty:")) and not OWN_WARNING.match(line)
                  and not re.match(r"\d{4}-\d\d-\d\dT", line)]
         if lines and lines[0].startswith("ETCDCTL_"):  # --debug: the rest is what Go's gRPC says of itself

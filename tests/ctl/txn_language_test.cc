@@ -82,7 +82,7 @@ TEST(ParseRequest, SaysWhatIsWrong) {
   EXPECT_EQ(parse_request("frob a 1", op).message, "invalid txn request: frob a 1");
   EXPECT_EQ(parse_request("get", op).code, kExitInvalidInput);
   EXPECT_EQ(parse_request("put k hello world", op).message,
-            "unexpected argument \"world\"; quote text that has spaces");
+            "unexpected argument 3 of the command, not counting flags; quote text that has spaces");
   EXPECT_EQ(parse_request("get a b c", op).code, kExitBadArguments);
   EXPECT_EQ(parse_request("get a --order=z", op).code, kExitBadFeature);
   EXPECT_EQ(parse_request("put a 1 --lease=zz", op).code, kExitBadArguments);

@@ -41,7 +41,7 @@ TEST(WatchWords, KeyRangeAndCommand) {
 TEST(WatchWords, WithoutDashesThereIsNoCommand) {
   WatchWords parsed;
   EXPECT_EQ(parse_watch_words({"a", "echo", "hi"}, std::nullopt, {}, parsed).message,
-            "unexpected argument \"hi\"; put -- before a command");
+            "unexpected argument 3 of the command, not counting flags; put -- before a command");
   EXPECT_THAT(parsed.command, IsEmpty());
 }
 
@@ -89,7 +89,7 @@ TEST(WatchLine, OtherLines) {
 }
 
 TEST(WatchLine, SomeErrorsEndTheProgram) {
-  EXPECT_EQ(why_refused("watch a --bogus").message, "unknown flag: --bogus");
+  EXPECT_EQ(why_refused("watch a --bogus").message, "unknown flag: argument 2");
   EXPECT_EQ(why_refused("watch a --bogus").code, kExitBadArguments);
 }
 

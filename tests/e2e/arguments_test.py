@@ -48,13 +48,16 @@ class Arguments(support.Case):
         self.assertLessEqual(OPEN_ENDED | {"put", "role grant-permission", "snapshot"}, commands)
         for command in commands - OPEN_ENDED:
             with self.subTest(command):
-                self.assertRegex(self.refusal(f"{command} 1 read 3 4 5"), COMPLAINT)
+                error = self.refusal(f"{command} 1 read hunter2 hunter2 hunter2")
+                self.assertRegex(error, COMPLAINT)
+                self.assertNotIn("hunter2", error)
 
     def test_the_refusal_names_the_part(self) -> None:
         for line, named in {
-            "put k hello world": '"world"', "get a b c": '"c"', "defrag 127.0.0.1:1": '"127.0.0.1:1"', "lease list 7": '"7"',
-            "role grant-permission r read a b c": '"c"', "role revoke-permission r a b c": '"c"', "downgrade cancel 3.6": '"3.6"',
-            "watch a echo hi": '"hi"', "watch -i a": '"a"', "snapshot svae f.db": '"svae"', "auth enabel": '"enabel"',
+            "put k hello world": "argument 3", "get a b c": "argument 3", "defrag 127.0.0.1:1": "argument 1", "lease list 7": "argument 1",
+            "role grant-permission r read a b c": "argument 5", "role revoke-permission r a b c": "argument 4",
+            "downgrade cancel 3.6": "argument 1", "watch a echo hi": "argument 3", "watch -i a": "argument 1",
+            "snapshot svae f.db": "argument 2\n\nDid you mean this?\n\tsave", "auth enabel": "\tenable",
             "defrag --data-dir d --cluster": "--cluster", "user add u --no-password --new-user-password p": "--no-password",
             "service add a --check=grpc:50051": "--check-address", "service add a --check=none --check-port=1": "--check-port",
             "del --prefix /a/*": "not a pattern", "role grant-permission r read /a/* --prefix": "not a pattern",
@@ -63,6 +66,14 @@ class Arguments(support.Case):
         }.items():
             with self.subTest(line):
                 self.assertIn(named, self.refusal(line))
+
+    def test_an_empty_password(self) -> None:
+        for line in ("user add u:", "user add u --new-user-password=", "user add u:p --new-user-password="):
+            self.assertRegex(self.refusal(line), "empty password.*--no-password")
+        for line in ("user add u", "user add u --interactive=false", "user passwd root", "user passwd root --interactive=false"):
+            for text in ("", "\n", "\ufeff\r\n", "\nsecond line\n"):
+                with self.subTest(line=line, text=text):
+                    self.assertIn("empty password", self.refusal(line, text))
 
     def test_a_transaction_with_an_empty_line_too_many(self) -> None:
         self.assertIn('"put b 2"', self.refusal("txn", "\nput a 1\n\n\nput b 2\n\n"))

@@ -90,10 +90,10 @@ class Lifecycle(Case):
 
     def test_wrong_flags(self):
         for argv, code, text in (
-                (["grpc-proxy", "start", "--no-such-flag"], 1, "Error: unknown flag: --no-such-flag"),
+                (["grpc-proxy", "start", "--no-such-flag"], 1, "Error: unknown flag: argument 3"),
                 (["grpc-proxy", "start", "--dial-keepalive-time=soon"], 1,
                  'Error: invalid argument "soon" for "--dial-keepalive-time" flag'),
-                (["--no-such-flag"], 2, "flag provided but not defined: -no-such-flag"),
+                (["--no-such-flag"], 2, "flag provided but not defined: argument 1"),
                 (["--dial-keepalive-time", "soon"], 2, 'invalid value "soon" for flag -dial-keepalive-time'),
                 (["--balancer", "dice"], 2, "-balancer: must be one of round_robin, least_request"),
                 (["--cert-file", "/nowhere/cert.pem", "--key-file", "/nowhere/key.pem"], 1, "/nowhere/cert.pem"),

@@ -62,6 +62,21 @@ class Files(support.Case):
         self.assertEqual(command(support.PROXY, "--config-file", file, "--check-config")[:2],
                          (1, f"{file}:2: routes[0].connect-timeout: 5 needs a unit (such as 5s)\n"))
 
+    def test_a_yaml_tag_is_refused(self):
+        for text, key in (("namespace: !ENV NS", "namespace"), ("services: [{name: !ENV NAME, port: 1}]", "services[0].name")):
+            file = self.file(f"endpoints: a:1\n{text}\n")
+            checked = command(support.PROXY, "--config-file", file, "--check-config")
+            self.assertEqual(checked.returncode, 1)
+            self.assertIn(f"{file}:2: {key}: YAML tags are not supported", checked.stdout)
+
+    def test_a_member_with_a_misspelled_data_directory_founds_no_cluster(self):
+        work = self.scratch()
+        for words in ([member_program(), "--config-file", self.file(f"data_dir: {work}\n")], [f"ETCD_DATADIR={work}", member_program()]):
+            done = command("env", f"--chdir={work}", *words)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, "did you mean (data-dir|ETCD_DATA_DIR)")
+            self.assertEqual(list(work.iterdir()), [])
+
     def test_a_member_reads_its_file_as_etcd_does_and_says_so(self):
         checked = command(member_program(), "--check-config", "--config-file", self.file("grpc-keepalive-interval: 30\n"))
         self.assertEqual(checked.returncode, 0)
@@ -135,6 +150,7 @@ class Flags(support.Case):
                                      ([support.PROXY, "--endpoints a:1"], 2, "endpoints"),
                                      ([member_program(), "--nmae=a"], 2, "name"),
                                      ([GATEHOUSECTL, "get", "a", "--user:root:pw"], 1, "user"),
+                                     ([GATEHOUSECTL, "get", "a", "--passwordsesame"], 1, "password"),
                                      ([GATEHOUSECTL, "get", "a", "--prefx"], 1, "prefix"),
                                      ([GATEHOUSECTL, "get", "a", "-endpoints=a:1"], 1, "endpoints"),
                                      ([GATEHOUSECTL, "--ca-cert=a", "get", "a"], 1, "cacert")):
@@ -143,16 +159,37 @@ class Flags(support.Case):
                 lines = done.stderr.splitlines()
                 self.assertEqual((done.returncode, len(lines), lines[1]), (code, 3, f"Did you mean --{nearest}?"))
 
-    def test_an_argument_that_is_not_understood_is_reported_without_its_password(self):
+    def test_an_argument_that_is_not_understood_is_named_by_its_position(self):
         programs = ([support.PROXY], [support.PROXY, "--check-config"], [support.PROXY, "grpc-proxy"],
-                    [support.PROXY, "grpc-proxy", "start"], [member_program()], [GATEHOUSECTL], [GATEHOUSECTL, "user"])
-        words = ("--password:hunter2", "--password hunter2", "-phunter2", "-uroot:hunter2", "password=hunter2", "—password=hunter2")
+                    [support.PROXY, "grpc-proxy", "start"], [support.PROXY, "gateway", "--endpoints=a:1", "start"], [member_program()],
+                    [GATEHOUSECTL], [GATEHOUSECTL, "--user", "root", "user"])
+        words = ("--password:sesame", "--password sesame", "--passwordsesame", "-psesame", "-uroot:sesame", "password=sesame",
+                 "—password=sesame", "---sesame", "sesame")
         for program, word in itertools.product(programs, words):
             with self.subTest(program=program, word=word):
                 done = command(*program, word)
                 self.assertNotEqual(done.returncode, 0)
-                self.assertRegex(done.stdout + done.stderr, r'\*\*\*|"start" is missing')
-                self.assertNotIn("hunter2", done.stdout + done.stderr)
+                self.assertRegex(done.stdout + done.stderr, rf'argument {len(program)}\b|"start" is missing')
+                self.assertNotIn("sesame", done.stdout + done.stderr)
+
+    def test_a_url_is_reported_without_its_password(self):
+        url = "https://app:sesame@127.0.0.1:1"
+        file = self.scratch() / "settings.yml"
+        file.write_text(f"advertise-client-urls: {url}\n")
+        lines = [[support.PROXY, f"--endpoints={url}"], [support.PROXY, "--endpoints=app:sesame@127.0.0.1:1"],
+                 [support.PROXY, f"--endpoints=a:1,{url}", "--check-config"], [support.PROXY, f"--listen-addr={url}"],
+                 [support.PROXY, "gateway", "start", f"--endpoints={url}"],
+                 [member_program(), f"--listen-client-urls={url}"], [member_program(), f"--config-file={file}"],
+                 [member_program(), f"--initial-cluster=default={url}/", "--check-config"],
+                 ["env", f"ETCD_JOIN={url}", member_program()],
+                 [GATEHOUSECTL, f"--endpoints={url}", "endpoint", "health"], [GATEHOUSECTL, f"--endpoints={url}", "--debug", "get", "a"],
+                 [GATEHOUSECTL, "service", "list", f"--proxy={url}"]]
+        for words in lines:
+            with self.subTest(words):
+                done = command(*words)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertIn("app:***@", done.stdout + done.stderr)
+                self.assertNotIn("sesame", done.stdout + done.stderr)
 
     def test_a_list_with_spaces_is_told_to_use_commas(self):
         for words, flag in (([support.PROXY, "--endpoints", "a:1"], "endpoints"),
@@ -162,7 +199,7 @@ class Flags(support.Case):
                 done = command(*words, "b:1")
                 self.assertEqual(done.returncode, 1)
                 self.assertIn(f"--{flag} takes a list; separate its values with commas", done.stderr)
-        self.assertEqual(command(support.PROXY, "--endpoints=a:1", "--namespace", "a", "b")[::2], (1, '"b" is not a valid flag\n'))
+        self.assertEqual(command(support.PROXY, "--endpoints=a:1", "--namespace", "a", "b")[::2], (1, "argument 4 is not a valid flag\n"))
 
     def test_a_value_that_does_not_parse_gets_the_expected_form(self):
         for words, code, form in (([support.PROXY, "--health-check-interval", "5"], 2, "interval takes a number with a unit"),

@@ -170,7 +170,8 @@ void take_entries(const config::Listed& listed, const std::string& path, const c
 
 Result<Declaration> parse_declaration(const std::string& source, const std::string& text,
                                       const std::string& host_name, bool saved) {
-  const config::Schema schema{.options = service_fields(), .items = check_list()};
+  const config::Schema schema{
+      .options = service_fields(), .items = check_list(), .drops_yaml_tags = saved};
   const auto invalid = saved ? config::InvalidFields::kSkip : config::InvalidFields::kRefuse;
   Result<Settings> entry = config::load_text(schema, source, text, invalid);
   if (!entry.ok() && saved) {
@@ -215,13 +216,15 @@ Result<DeclaredFile> parse_declarations(const std::string& path, const env::Whol
                                         bool dry_run, bool saved) {
   const Result<config::Listed> services = config::load_items(
       {.items = {.key = "services", .options = service_fields(), .nested = {check_list()}},
+       .drops_yaml_tags = saved,
        .keys_of_others = {"templates"}},
       path, contents.bytes);
   if (!services.ok()) return services.status();
   std::vector<config::Option> fields = template_fields();
   if (saved) fields.push_back({.name = "strict", .type = Type::kBool});  // up to 0.6.0
   const Result<config::Listed> templates = config::load_items(
-      {.items = {.key = "templates", .options = std::move(fields)}}, path, contents.bytes);
+      {.items = {.key = "templates", .options = std::move(fields)}, .drops_yaml_tags = saved}, path,
+      contents.bytes);
   if (!templates.ok()) return templates.status();
 
   const bool trusted = contents.only_root_writes || dry_run;

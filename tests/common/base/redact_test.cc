@@ -6,30 +6,34 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/terminal_text.h"
+#include "common/base/utf8.h"
+
 namespace gatehouse {
 namespace {
 
-TEST(WithoutFlagValue, HidesWhatMayBeAPassword) {
+TEST(RedactUrlsIn, HidesEachPasswordAndNothingElse) {
   const std::initializer_list<std::pair<std::string_view, std::string_view>> cases = {
-      {"--pasword=secret", "--pasword"},
-      {"---password=secret", "---password"},
-      {"--password:secret", "--password:***"},
-      {"--password:se=cret", "--password:***"},
-      {"--password secret", "--password ***"},
-      {"-uroot:secret", "-uroot:***"},
-      {"-pSecret", "-p***"},
-      {"-phunter2=", "-p***"},
-      {"password=secret", "password=***"},
-      {"—password=secret", "—password=***"},
+      {R"(value "https://a:secret@h:1": bad: https://a:secret@h:1)",
+       R"(value "https://a:***@h:1": bad: https://a:***@h:1)"},
+      {"unix:///run/a,https://a:se@c/ret@h", "unix:///run/a,https://a:***@h"},
+      {"http://h:1 is not user:bob@example.com", "http://h:1 is not user:bob@example.com"},
+      {"https://bob@h:1", "https://bob@h:1"},
+      {"://", "://"},
   };
-  for (const auto& [word, shown] : cases) EXPECT_EQ(without_flag_value(word), shown);
+  for (const auto& [text, shown] : cases) EXPECT_EQ(redact_urls_in(std::string(text)), shown);
 }
 
-TEST(WithoutFlagValue, KeepsNamesAndAddresses) {
-  for (const std::string_view word :
-       {"", "-", "--", "--=x", "-p", "-pre-vot", "--pre-vote2", "--Name", "http://b:2379"}) {
-    EXPECT_EQ(without_flag_value(word), word);
+TEST(EscapeForTerminal, EscapesOnlyWhatControlsIt) {
+  for (const uint32_t point : {0x0U, 0xdU, 0x1bU, 0x7fU, 0x9bU, 0x61cU, 0x200fU, 0x2028U, 0x202aU,
+                               0x202eU, 0x2066U, 0x2069U}) {
+    std::string text;
+    append_utf8(text, point);
+    EXPECT_EQ(escape_for_terminal(text).size(), 4 * text.size()) << point;
   }
+  const std::string ordinary = "a\\b\t\n é\u00a0שלום\u200d\u202f😀";
+  EXPECT_EQ(escape_for_terminal(ordinary), ordinary);
+  EXPECT_EQ(escape_for_terminal("\xe2\x80\\\n", "\\"), "\\xe2\\x80\\x5c\n");
 }
 
 }  // namespace

@@ -47,15 +47,15 @@ TEST(GoFlags, ReadEachType) {
 
 TEST(GoFlags, ABooleanDoesNotTakeTheNextWord) {
   EXPECT_FALSE(settings(go({"-bool=F"})).boolean("bool"));
-  EXPECT_EQ(exit_of(go({"-bool", "true"})).text, "\"true\" is not a valid flag\n");
+  EXPECT_EQ(exit_of(go({"-bool", "true"})).text, "argument 2 is not a valid flag\n");
   EXPECT_EQ(exit_of(go({"-bool", "true"})).code, 1);
 }
 
 TEST(GoFlags, StopAtTheFirstOtherWord) {
-  EXPECT_EQ(first_line(go({"-secret", "name", "hunter2"})), "\"***\" is not a valid flag");
-  EXPECT_EQ(first_line(go({"word", "-unknown"})), "\"word\" is not a valid flag");
-  EXPECT_EQ(first_line(go({"--", "-name"})), "\"-name\" is not a valid flag");
-  EXPECT_EQ(first_line(go({"-"})), "\"-\" is not a valid flag");
+  EXPECT_EQ(first_line(go({"-secret", "name", "hunter2"})), "argument 3 is not a valid flag");
+  EXPECT_EQ(first_line(go({"word", "-unknown"})), "argument 1 is not a valid flag");
+  EXPECT_EQ(first_line(go({"--", "-name"})), "argument 2 is not a valid flag");
+  EXPECT_EQ(first_line(go({"-"})), "argument 1 is not a valid flag");
   EXPECT_EQ(settings(go({"-name", "x", "--"})).string("name"), "x");
 }
 
@@ -69,11 +69,11 @@ TEST(GoFlags, SpeakGosWordsAndEndWith2) {
     Words words;
     const char* message;
   } cases[] = {
-      {{"-xyz"}, "flag provided but not defined: -xyz"},
-      {{"--xyz=1"}, "flag provided but not defined: -xyz"},
-      {{"---bool"}, "bad flag syntax: ---bool"},
-      {{"-=1"}, "bad flag syntax: -=1"},
-      {{"--=1"}, "bad flag syntax: --=1"},
+      {{"-xyz"}, "flag provided but not defined: argument 1"},
+      {{"--xyz=1"}, "flag provided but not defined: argument 1"},
+      {{"---bool"}, "bad flag syntax: argument 1"},
+      {{"-=1"}, "bad flag syntax: argument 1"},
+      {{"--=1"}, "bad flag syntax: argument 1"},
       {{"-int"}, "flag needs an argument: -int"},
       {{"-bool=maybe"}, "invalid boolean value \"maybe\" for -bool: parse error"},
       {{"-int=1x"}, "invalid value \"1x\" for flag -int: parse error"},
@@ -110,10 +110,10 @@ TEST(GoFlags, PrintHelpOnStandardOutput) {
 
 TEST(GoFlags, SuggestAFlagOnlyIfOneIsNear) {
   EXPECT_EQ(exit_of(go({"--duraton"})).text,
-            "flag provided but not defined: -duraton\nDid you mean --duration?\n"
+            "flag provided but not defined: argument 1\nDid you mean --duration?\n"
             "Run 'prog --help' for usage.\n");
   EXPECT_EQ(exit_of(go({"--nope"})).text,
-            "flag provided but not defined: -nope\nRun 'prog --help' for usage.\n");
+            "flag provided but not defined: argument 1\nRun 'prog --help' for usage.\n");
 }
 
 TEST(GoFlags, AFlagWithAnOptionalValueTakesNoNextWord) {
@@ -124,7 +124,7 @@ TEST(GoFlags, AFlagWithAnOptionalValueTakesNoNextWord) {
   };
   EXPECT_EQ(was({"--was"}), "true");
   EXPECT_EQ(was({"--was=3", "--name", "x"}), "3");
-  EXPECT_EQ(first_line(load(schema, {{"--was", "3"}, {}})), "\"3\" is not a valid flag");
+  EXPECT_EQ(first_line(load(schema, {{"--was", "3"}, {}})), "argument 2 is not a valid flag");
   EXPECT_THAT(help_text(schema), Not(HasSubstr("--was")));
 }
 
@@ -146,11 +146,11 @@ TEST(CobraFlags, SpeakPflagsWordsAndEndWith1) {
     Words words;
     const char* message;
   } cases[] = {
-      {{"--xyz"}, "Error: unknown flag: --xyz"},
-      {{"--xyz=1"}, "Error: unknown flag: --xyz"},
-      {{"-name", "x"}, "Error: unknown shorthand flag: 'n' in -name"},
-      {{"--=1"}, "Error: bad flag syntax: --=1"},
-      {{"---x"}, "Error: bad flag syntax: ---x"},
+      {{"--xyz"}, "Error: unknown flag: argument 1"},
+      {{"--xyz=1"}, "Error: unknown flag: argument 1"},
+      {{"-name", "x"}, "Error: unknown shorthand flag: argument 1"},
+      {{"--=1"}, "Error: bad flag syntax: argument 1"},
+      {{"---x"}, "Error: bad flag syntax: argument 1"},
       {{"--int"}, "Error: flag needs an argument: --int"},
       {{"--int=1x"},
        "Error: invalid argument \"1x\" for \"--int\" flag: strconv.ParseInt: parsing \"1x\": "
@@ -166,8 +166,8 @@ TEST(CobraFlags, SpeakPflagsWordsAndEndWith1) {
        "\"5\""},
       {{"--enum=three"},
        "Error: invalid argument \"three\" for \"--enum\" flag: must be one of one, two"},
-      {{"--bool", "true"}, "Error: unknown command \"true\" for \"prog\""},
-      {{"word"}, "Error: unknown command \"word\" for \"prog\""},
+      {{"--bool", "true"}, "Error: argument 2 is not a valid flag"},
+      {{"word"}, "Error: argument 1 is not a valid flag"},
   };
   for (const auto& c : cases) {
     const Loaded loaded = cobra(c.words);

@@ -144,10 +144,12 @@ TEST_F(Load, AnExclusiveFileLeavesTheEnvironmentUnread) {
               ElementsAre("ETCD_UINT is ignored, because a configuration file is given"));
 }
 
-TEST_F(Load, UnknownKeysAreAnErrorExceptByEtcdsRules) {
+TEST_F(Load, UnknownKeysAreAnErrorUnlessEtcdKnowsThem) {
   write("name: x\nproxy: off\n");
-  EXPECT_EQ(error({flag_}), path_ + ":2: proxy: unknown key");
+  EXPECT_EQ(error({flag_}), path_ + ":2: proxy: unknown key; correct or remove it");
   schema_.etcd_file_rules = true;
+  EXPECT_EQ(error({flag_}), path_ + ":2: proxy: unknown key; correct or remove it");
+  schema_.ignored_keys = {{"proxy", ""}};
   EXPECT_THAT(settings({flag_}).warnings(), ElementsAre(path_ + ":2: proxy: unknown key, ignored"));
 }
 
@@ -262,7 +264,7 @@ TEST_F(LoadDeathTest, ABrokenTableOrAWrongQuestionIsABugOfOurs) {
 // A key that is misspelt is the reason, more often than not, that another is refused.
 TEST_F(Load, AFailureHasTheWarningsBesideIt) {
   schema_.etcd_file_rules = true;
-  write("nmae: x\nint: many\n");
+  write("nmae:\nint: many\n");
   const Loaded loaded = load(schema_, {{flag_}, {}});
   const Exit& exit = std::get<Exit>(loaded);
   EXPECT_EQ(exit.text, path_ + ":2: int: invalid value \"many\": parse error\n");
@@ -280,7 +282,9 @@ TEST_F(Load, ACheckFindsAllMistakes) {
   EXPECT_THAT(texts, ElementsAre("invalid value \"x\" for ETCD_UINT: parse error",
                                  path_ + ":2: int: invalid value \"many\": parse error",
                                  path_ + ":4: gone is not supported by this release: it is gone",
-                                 path_ + ":1: nmae: unknown key; did you mean name?"));
+                                 path_ + ":1: nmae: unknown key; did you mean name?",
+                                 path_ + ":3: flag-only: unknown key; this setting is available "
+                                         "only as a flag"));
   EXPECT_EQ(checked.settings.int64("int"), -1);
   EXPECT_EQ(checked.settings.uint64("even"), 4U);
   EXPECT_EQ(checked.settings.line_of("even"), path_ + ":5");
@@ -292,7 +296,7 @@ TEST_F(Load, ACheckGoesOnBehindAWrongFlag) {
   const Checked& checked = std::get<Checked>(outcome);
   std::vector<std::string> texts;
   for (const Mistake& mistake : checked.mistakes) texts.push_back(mistake.text);
-  EXPECT_THAT(texts, ElementsAre("flag provided but not defined: -xyz",
+  EXPECT_THAT(texts, ElementsAre("flag provided but not defined: argument 1",
                                  "invalid value \"x\" for flag -int: parse error",
                                  "flag needs an argument: -uint"));
   EXPECT_EQ(checked.mistakes[1].option, "int");

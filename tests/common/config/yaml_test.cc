@@ -43,6 +43,19 @@ TEST(Yaml, ExplicitKeysAndEarlierMergesWin) {
             "a:1 b:2 c:1 ");
 }
 
+TEST(Yaml, TagsAreRefusedWithoutBeingQuoted) {
+  for (const char* text :
+       {"services: [{name: !ENV a}]", "services:\n- name: !hunter2\n", "services: !include f",
+        "services: [!x {name: a}]", "services: [{!x name: a}]", "--- !x\nservices: [{name: a}]",
+        "services: [{name: !!binary YQ==}]", "d: &d {name: !ENV a}\nservices: [{<<: *d}]"}) {
+    const std::string result = listed(text);
+    EXPECT_THAT(result, testing::StartsWith("f:")) << text;
+    EXPECT_THAT(result, HasSubstr("YAML tags are not supported")) << text;
+    EXPECT_THAT(result, testing::Not(HasSubstr("hunter2")));
+  }
+  EXPECT_EQ(listed("services: !!seq [{name: '!a', port: !!str 1}]"), "!a:1 ");
+}
+
 TEST(Yaml, UnknownKeysAreStillReportedNextToAnchors) {
   EXPECT_EQ(listed("defaults: &d {port: 1}\nother: *d\n"), "f:2: other");
   EXPECT_THAT(listed("services: [{<<: {prt: 1}}]"), HasSubstr("prt: unknown key"));

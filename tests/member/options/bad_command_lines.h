@@ -1,5 +1,5 @@
 // Command lines that end a member before it starts: the exit code and the text that etcd 3.7.1 was
-// seen to end with.
+// seen to end with. Where etcd quotes an argument that it did not understand, we give its position.
 #pragma once
 
 #include <algorithm>
@@ -58,20 +58,20 @@ inline std::vector<BadCommandLine> bad_command_lines() {
   using In = BadCommandLine::In;
   std::vector<BadCommandLine> all = {
       // -- words
-      {"foo", 1, "\"foo\" is not a valid flag"},
-      {"--name a foo", 1, "\"foo\" is not a valid flag"},
-      {"-- foo", 1, "\"foo\" is not a valid flag"},
-      {"-", 1, "\"-\" is not a valid flag"},
-      {"--pre-vote false", 1, "\"false\" is not a valid flag"},
-      {"--force-new-cluster true --name x", 1, "\"true\" is not a valid flag"},
-      {"--xyz", 2, "flag provided but not defined: -xyz"},
-      {"-xyz=3", 2, "flag provided but not defined: -xyz"},
-      {"--Name=x", 2, "flag provided but not defined: -Name"},
+      {"foo", 1, "argument 1 is not a valid flag"},
+      {"--name a foo", 1, "argument 3 is not a valid flag"},
+      {"-- foo", 1, "argument 2 is not a valid flag"},
+      {"-", 1, "argument 1 is not a valid flag"},
+      {"--pre-vote false", 1, "argument 2 is not a valid flag"},
+      {"--force-new-cluster true --name x", 1, "argument 2 is not a valid flag"},
+      {"--xyz", 2, "flag provided but not defined: argument 1"},
+      {"-xyz=3", 2, "flag provided but not defined: argument 1"},
+      {"--Name=x", 2, "flag provided but not defined: argument 1"},
       {"--name", 2, "flag needs an argument: -name"},
       {"-election-timeout", 2, "flag needs an argument: -election-timeout"},
-      {"---name", 2, "bad flag syntax: ---name"},
-      {"--=x", 2, "bad flag syntax: --=x"},
-      {"-=", 2, "bad flag syntax: -="},
+      {"---name", 2, "bad flag syntax: argument 1"},
+      {"--=x", 2, "bad flag syntax: argument 1"},
+      {"-=", 2, "bad flag syntax: argument 1"},
       // -- numbers, booleans, durations
       {"--snapshot-count=a", 2, "invalid value \"a\" for flag -snapshot-count: parse error"},
       {"--snapshot-count=", 2, "invalid value \"\" for flag -snapshot-count: parse error"},
@@ -295,7 +295,7 @@ inline std::vector<BadCommandLine> bad_command_lines() {
        "cannot specify both flags: --experimental-initial-corrupt-check=(true|false) and "
        "--feature-gates=InitialCorruptCheck=(true|false) at the same time",
        In::kOurs},
-      {"--experimental-foo", 2, "flag provided but not defined: -experimental-foo"},
+      {"--experimental-foo", 2, "flag provided but not defined: argument 1"},
       // -- what this release does not do and must not seem to do
       {"grpc-proxy start", 1, "\"grpc-proxy\" is not a gatehouse-member command", In::kOurs},
       {"gateway start", 1, "\"gateway\" is not a gatehouse-member command", In::kOurs},

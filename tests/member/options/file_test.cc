@@ -205,7 +205,7 @@ TEST(ConfigFiles, AreRefusedWithFileLineAndKey) {
   }
 }
 
-TEST(ConfigFiles, AreRefusedIfASafeguardWouldBeIgnored) {
+TEST(ConfigFiles, AreRefusedIfAValueWouldBeIgnored) {
   for (const auto& [text, message] : std::vector<std::pair<std::string, std::string>>{
            {"backup_to: /b", ":1: backup_to: unknown key; did you mean backup-to?"},
            {"backup: {to: /b}", ":1: backup: unknown key; did you mean backup-to?"},
@@ -217,9 +217,22 @@ TEST(ConfigFiles, AreRefusedIfASafeguardWouldBeIgnored) {
            {"client-cert-auth: true\nclient-transport-security: {client-cert-auth: false}",
             "did you mean client-transport-security.client-cert-auth?"},
            {"peer-transport-security: {allowed_cn: [a]}", "allowed_cn: unknown key"},
-           {"client-transport-security: {crl-file: l}", "available only as a flag"},
+           {"client-transport-security: {crl-file: l}", "crl-file: unknown key"},
+           {"client-crl-file: l", "available only as a flag"},
+           {"data_dir: /d", ":1: data_dir: unknown key; did you mean data-dir?"},
+           {"continuous-backup: /b", ":1: continuous-backup: unknown key; correct or remove it"},
+           {"require-client-cert: true", ":1: require-client-cert: unknown key"},
+           {"auditor: alice", ":1: auditor: unknown key"},
+           {"prevote: false", "did you mean pre-vote?"},
+           {"backup_to: /a\nbackup-to: /b", ":1: backup_to: unknown key"},
+           {"name: a\n---\ndata-dir: /d", ":3: data-dir: options are read only from the first"},
+           {"client-transport-security: {allowed-cn: [a]}", "allowed-cn: unknown key"},
+           {"peer-transport-security: {peer-client-cert-auth: true}",
+            "has no effect; set peer-transport-security.trusted-ca-file"},
+           {"data-dir: !ENV DIR", ":1: data-dir: YAML tags are not supported"},
+           {"log-outputs: [!ENV LOG]", ":1: log-outputs: YAML tags are not supported"},
            {"client-transport-security: {cert-file: c, trusted-ca: ca}", "trusted-ca: unknown key"},
-           {"client-transport-security: {ca-file: ca}", "ca-file: unknown key"},
+           {"client-transport-security: {ca-file: ca}", "ca-file: has no effect; set client-"},
            {"client_transport_security: {client-cert-auth: true}", "security: unknown key"},
            {"peer-transport-security: {peer-trusted-ca-file: ca}", "ca-file: unknown key"},
            {"socket-options: {backup-to: /b}", "backup-to: unknown key"},
@@ -237,15 +250,25 @@ TEST(ConfigFiles, AreRefusedIfASafeguardWouldBeIgnored) {
               StartsWith("ETCD_BACKUP_TO would be ignored"));
   EXPECT_THAT(first_line(ending({file.flag(), "--client-cert-auth"})),
               HasSubstr("set client-transport-security.client-cert-auth in the file"));
-  EXPECT_THAT(first_line(ending({}, {"ETCD_BACKUPTO=/b"})),
-              HasSubstr("did you mean ETCD_BACKUP_TO?"));
+}
+
+TEST(Variables, AreRefusedOnlyIfTheirSeparatorsAreWrong) {
+  for (const auto& [variable, meant] :
+       std::vector<std::pair<std::string, std::string>>{{"ETCD_DATADIR=/d", "ETCD_DATA_DIR"},
+                                                        {"ETCD_DATA-DIR=/d", "ETCD_DATA_DIR"},
+                                                        {"ETCD_BACKUPTO=/b", "ETCD_BACKUP_TO"},
+                                                        {"ETCD_PREVOTE=false", "ETCD_PRE_VOTE"}}) {
+    EXPECT_THAT(first_line(ending({}, {variable})), HasSubstr("did you mean " + meant + "?"));
+  }
+  EXPECT_THAT(options({}, {"ETCD_TRUSTED_CA=ca"}).warnings,
+              ElementsAre(HasSubstr("did you mean ETCD_TRUSTED_CA_FILE?")));
 }
 
 TEST(ConfigFiles, MayHaveWhatEtcdIgnoresIfNoSafeguardIsLost) {
   for (const char* text :
-       {"data_dir: /d", "owner: me", "hostname: h", "endpoint: e", "client-cert-auth: false",
-        "backup_to: /a\nbackup-to: /b", "client-transport-security:\n  ca-file:\n",
-        "name: a\n---\nname: b", "name: a\n---\n,", "{}"}) {
+       {"data_dir:", "owner: ''", "log-output: default", "client-transport-security:\n  ca-file:\n",
+        "peer-transport-security: {peer-client-cert-auth: false}",
+        "peer-transport-security: {ca-file: ca, trusted-ca-file: ca}", "name: a\n---\n,", "{}"}) {
     SCOPED_TRACE(text);
     EXPECT_THAT(from_file(text).warnings,
                 Contains(testing::AnyOf(HasSubstr("ignored"), HasSubstr("no settings"))));
@@ -253,12 +276,12 @@ TEST(ConfigFiles, MayHaveWhatEtcdIgnoresIfNoSafeguardIsLost) {
   EXPECT_EQ(from_file("backup-to: /b", {}, {"ETCD_BACKUP_TO=/b", "ETCD_CLIENT_CERT_AUTH=false"})
                 .backup.target.location,
             "/b");
-  options({}, {"ETCD_DATADIR=/d", "ETCD_BACKUP_DIR=/b", "ETCD_BACKUP_PORT=1", "ETCD_HOSTNAME=h",
+  options({}, {"ETCD_DATADIR=", "ETCD_BACKUP_DIR=/b", "ETCD_BACKUP_PORT=1", "ETCD_HOSTNAME=h",
                "ETCD_ENDPOINT=e",
                "ETCD_TRUSTED_CA_FILE=", "ETCD_BACKUP_S3_ENDPOINT=", "ETCD_CLIENT_CERT=c"});
 }
 
-TEST(Safeguards, AreRefusedIfEmptyOrNearlyRight) {
+TEST(Safeguards, AreRefusedIfEmpty) {
   const std::string s3 = "--backup-to=s3://b/p";
   const ConfigFile file("backup-to: s3://b/p\nbackup-s3-endpoint:\n");
   for (const auto& [words, variables, message] : std::vector<std::tuple<Words, Words, std::string>>{
@@ -270,10 +293,10 @@ TEST(Safeguards, AreRefusedIfEmptyOrNearlyRight) {
            {{"--peer-cert-file=c"},
             {"ETCD_PEER_TRUSTED_CA_FILE="},
             "ETCD_PEER_TRUSTED_CA_FILE is empty"},
-           {{}, {"ETCD_TRUSTED_CA=ca"}, "did you mean ETCD_TRUSTED_CA_FILE?"},
-           {{s3},
-            {"ETCD_BACKUP_S3_ENDPOINT_URL=http://a:1"},
-            "did you mean ETCD_BACKUP_S3_ENDPOINT?"},
+           {{"--cert-file=c"},
+            {"ETCD_TRUSTED_CA_FILE=", "ETCD_PEER_CLIENT_CERT_AUTH=false"},
+            "ETCD_TRUSTED_CA_FILE is empty"},
+           {{"--cert-file=c", "--trusted-ca-file=", "--client-cert-auth"}, {}, "ca-file is empty"},
        }) {
     EXPECT_THAT(first_line(ending(words, variables)), HasSubstr(message));
   }
@@ -314,7 +337,7 @@ TEST(ConfigFiles, AreCheckedAsAWhole) {
 }
 
 TEST(ConfigFiles, ThatAreRefusedHaveTheirOddKeysReportedFirst) {
-  const config::Exit exit = failure("heartbeat-intervall: 10\nelection-timeout: 100\n");
+  const config::Exit exit = failure("heartbeat-intervall:\nelection-timeout: 100\n");
   EXPECT_THAT(exit.warnings, Contains(HasSubstr(":1: heartbeat-intervall: unknown key, ignored")));
   testing::internal::CaptureStderr();
   EXPECT_EQ(report(exit), 1);

@@ -13,6 +13,7 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <regex>
 
 #include "tests/member/options/bad_command_lines.h"
 #include "tests/member/options/parsing.h"
@@ -106,8 +107,9 @@ TEST(Oracle, EndsWithTheSameCode) {
     EXPECT_EQ(outcome.code, line.code) << outcome.output;
     ++compared;
     if (is_37 && line.environment.find("ETCD_NAME") == std::string::npos) {
-      EXPECT_THAT(outcome.output,
-                  testing::HasSubstr(line.code == 2 ? line.text : escaped(line.text)));
+      // etcd has the argument in place of its position.
+      const std::string text = std::regex_replace(line.text, std::regex("argument [0-9]+"), "");
+      EXPECT_THAT(outcome.output, testing::HasSubstr(line.code == 2 ? text : escaped(text)));
     }
   }
   std::printf("%zu command lines compared with %s", compared, version.c_str());

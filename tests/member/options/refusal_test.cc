@@ -64,12 +64,13 @@ TEST(Refusals, AreReportedAsALogLineOrAsTheyAre) {
   const std::string line = testing::internal::GetCapturedStderr();
   EXPECT_THAT(line, StartsWith("{\"level\":\"warn\",\"ts\":\""));
   EXPECT_THAT(line, EndsWith("\"msg\":\"failed to verify flags\","
-                             "\"error\":\"\\\"foo\\\" is not a valid flag\"}\n"));
+                             "\"error\":\"argument 1 is not a valid flag\"}\n"));
 
   testing::internal::CaptureStderr();
   EXPECT_EQ(report(ending({"--xyz"})), 2);
-  EXPECT_THAT(testing::internal::GetCapturedStderr(),
-              StartsWith("flag provided but not defined: -xyz\nRun 'gatehouse-member --help'"));
+  EXPECT_THAT(
+      testing::internal::GetCapturedStderr(),
+      StartsWith("flag provided but not defined: argument 1\nRun 'gatehouse-member --help'"));
 
   testing::internal::CaptureStdout();
   EXPECT_EQ(report(ending({"--version"})), 0);

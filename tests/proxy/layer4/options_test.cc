@@ -51,8 +51,9 @@ TEST(GatewayOptions, MistakesAreToldAndEndWithOne) {
     EXPECT_TRUE(exit.to_stderr);
     return exit.text;
   };
-  EXPECT_EQ(failure({"stop"}), "Error: unknown command \"stop\" for \"gatehouse-proxy gateway\"\n");
-  EXPECT_THAT(failure({"start", "--bogus"}), StartsWith("Error: unknown flag: --bogus"));
+  EXPECT_EQ(failure({"stop"}),
+            "Error: unknown command for \"gatehouse-proxy gateway\": argument 2; use \"start\"\n");
+  EXPECT_THAT(failure({"start", "--bogus"}), StartsWith("Error: unknown flag: argument 3"));
   EXPECT_THAT(failure({"start", "--retry-delay=x"}),
               StartsWith("Error: invalid argument \"x\" for \"--retry-delay\" flag: time: invalid "
                          "duration \"x\""));

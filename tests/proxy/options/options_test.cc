@@ -464,7 +464,7 @@ TEST(Options, ACheckListsAllMistakes) {
   const std::string at = file.path() + ":";
   for (const std::string& line : {
            std::string("invalid value \"x\" for flag -threads: parse error"),
-           std::string("flag provided but not defined: -xyz"),
+           std::string("flag provided but not defined: argument 4"),
            at + "1: endpionts: unknown key; did you mean endpoints?",
            at + "2: --endpoints: address \"b\": missing port; use host:port",
            at + "3: --listen-addr https://:1 needs --cert-file and --key-file, or --auto-tls",
@@ -528,13 +528,13 @@ TEST(Options, RefuseValuesOutOfRange) {
 TEST(Options, UnknownFlagsEndAsEtcdEnds) {
   const config::Exit plain = ending({"-xyz"});
   EXPECT_EQ(plain.code, 2);
-  EXPECT_THAT(plain.text, StartsWith("flag provided but not defined: -xyz\n"));
+  EXPECT_THAT(plain.text, StartsWith("flag provided but not defined: argument 1\n"));
   EXPECT_THAT(plain.text, HasSubstr("Run 'gatehouse-proxy --help' for usage.\n"));
   const config::Exit cobra = ending(etcd({"--xyz"}));
   EXPECT_EQ(cobra.code, 1);
-  EXPECT_THAT(cobra.text, StartsWith("Error: unknown flag: --xyz\n"));
+  EXPECT_THAT(cobra.text, StartsWith("Error: unknown flag: argument 3\n"));
   EXPECT_THAT(cobra.text, HasSubstr("Run 'gatehouse-proxy grpc-proxy start --help' for usage.\n"));
-  EXPECT_EQ(failure({"serve"}), "\"serve\" is not a valid flag");
+  EXPECT_EQ(failure({"serve"}), "argument 1 is not a valid flag");
 }
 
 TEST(Options, PrintTheVersion) {
@@ -588,7 +588,7 @@ TEST(Options, AreOnThePage) {
 
 TEST(Options, OtherCommandsAreRefused) {
   EXPECT_EQ(failure({"grpc-proxy", "stop"}),
-            "Error: unknown command \"stop\" for \"gatehouse-proxy grpc-proxy\"");
+            "Error: unknown command for \"gatehouse-proxy grpc-proxy\": argument 2; use \"start\"");
   EXPECT_EQ(failure({"grpc-proxy", "--endpoints=a:1"}),
             "Error: the command \"start\" is missing: gatehouse-proxy grpc-proxy start [flags]");
 }
