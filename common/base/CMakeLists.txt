@@ -1,6 +1,6 @@
 gatehouse_library(common_base
   SOURCES check.cc client_memory.cc duration.cc file_state.cc hex.cc limit.cc roff.cc saved_text.cc spelling.cc
-          standing_memory.cc status.cc terminal_text.cc utf8.cc version.cc
+          standing_memory.cc status.cc utf8.cc version.cc
   DEPS fmt::fmt)
 
 # Checked in every build. The commit has a source file to itself, so that a new one recompiles nothing else.

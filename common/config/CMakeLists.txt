@@ -3,4 +3,4 @@ gatehouse_library(common_config COLD EXCEPTIONS
   SOURCES command.cc config.cc file.cc flags.cc help.cc manual.cc mistakes.cc option_value.cc values.cc
           settings.cc yaml_documents.cc
   DEPS common_base
-  PRIVATE_DEPS fmt::fmt yaml-cpp)
+  PRIVATE_DEPS yaml-cpp)
