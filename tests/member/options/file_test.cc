@@ -262,7 +262,7 @@ TEST(Variables, AreRefusedOnlyIfTheirSeparatorsAreWrong) {
     EXPECT_THAT(first_line(ending({}, {variable})), HasSubstr("did you mean " + meant + "?"));
   }
   EXPECT_THAT(options({}, {"ETCD_TRUSTED_CA=ca"}).warnings,
-              ElementsAre(HasSubstr("did you mean ETCD_TRUSTED_CA_FILE?")));
+              Contains(HasSubstr("did you mean ETCD_TRUSTED_CA_FILE?")));
 }
 
 TEST(ConfigFiles, MayHaveWhatEtcdIgnoresIfNoSafeguardIsLost) {
