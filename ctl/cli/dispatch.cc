@@ -201,7 +201,8 @@ int run_program(const Command& root, const std::string& program,
   if (!command.commands.empty() && found.path.size() == 1) {
     // The program itself: a word is a command that there is not, whatever flags follow.
     const std::optional<size_t> word = first_word(found.path, found.arguments);
-    if (word) {
+    // An unknown flag before the word may have taken the real command as its value.
+    if (word && parse_words(std::span(found.arguments).first(*word), values, parsed).ok()) {
       const std::string text =
           unknown_command(root, program, found.arguments[*word], found.positions[*word]);
       std::fprintf(stderr, "Error: %s\nRun '%s --help' for usage.\n", text.c_str(),

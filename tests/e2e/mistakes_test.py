@@ -150,7 +150,7 @@ class Flags(support.Case):
                                      ([support.PROXY, "--endpoints a:1"], 2, "endpoints"),
                                      ([member_program(), "--nmae=a"], 2, "name"),
                                      ([GATEHOUSECTL, "get", "a", "--user:root:pw"], 1, "user"),
-                                     ([GATEHOUSECTL, "get", "a", "--passwordsesame"], 1, "password"),
+                                     ([GATEHOUSECTL, "--passwordsesame", "get", "a"], 1, "password"),
                                      ([GATEHOUSECTL, "get", "a", "--prefx"], 1, "prefix"),
                                      ([GATEHOUSECTL, "get", "a", "-endpoints=a:1"], 1, "endpoints"),
                                      ([GATEHOUSECTL, "--ca-cert=a", "get", "a"], 1, "cacert")):
