@@ -34,11 +34,6 @@ bool is_forwarded(const http::RequestHead& head) {
                              [&](auto name) { return head.headers.get(name).has_value(); });
 }
 
-// nginx names no client unless it is told to, but it closes its connections, which browsers do not.
-bool is_relayed(const http::RequestHead& head) {
-  return is_forwarded(head) || head.headers.get("connection") == "close";
-}
-
 bool has_json_body(const http::RequestHead& head) {
   const std::string_view type = head.headers.get("content-type").value_or("");
   return ascii::equals_ignoring_case(trim(type.substr(0, type.find(';'))), "application/json");
@@ -82,9 +77,9 @@ bool is_own_host(const http::RequestHead& head, const std::vector<std::string>& 
 bool may_be_rebound(const http::ServerStream& stream, const std::vector<std::string>& own_hosts) {
   const http::RequestHead& head = stream.request();
   if (!is_loopback_peer(stream.peer().address)) return false;
-  if (!head.headers.get("origin") && !is_from_browser(head)) return false;
+  if (!is_from_browser(head)) return false;
   // Browsers send Fetch Metadata to a name only over TLS, which a local reverse proxy has ended.
-  if (head.headers.get("sec-fetch-site") && is_relayed(head)) return false;
+  if (head.headers.get("sec-fetch-site") && is_forwarded(head)) return false;
   // A WebSocket has none, but its origin shows the same.
   if (head.headers.get("origin") == "https://" + head.authority) return false;
   return !is_own_host(head, own_hosts);
@@ -93,14 +88,15 @@ bool may_be_rebound(const http::ServerStream& stream, const std::vector<std::str
 bool is_for_other_origin(const http::RequestHead& head) {
   if (!names_other_origin(head)) return false;
   if (head.headers.get("sec-fetch-site")) {
-    // A link from another site shows the response only to the user.
-    return head.method != "GET" || head.headers.get("sec-fetch-mode") != "navigate";
+    // A link from another site shows the response only to the user. Loading a frame or an <object>
+    // is a navigation too, but the page that embeds it can see whether that succeeded.
+    return head.method != "GET" || head.headers.get("sec-fetch-dest") != "document";
   }
   // Without Fetch Metadata, the server's own page looks foreign behind a reverse proxy that
   // rewrites the host. A foreign page would have failed at the preflight that these requests need.
   const bool needs_preflight = head.method == "PUT" || head.method == "DELETE" ||
                                (head.method == "POST" && has_json_body(head));
-  return !needs_preflight || !is_relayed(head);
+  return !needs_preflight || !is_forwarded(head);
 }
 
 }  // namespace
@@ -112,9 +108,9 @@ bool may_be_forged(const http::RequestHead& head) {
 bool is_from_browser(const http::RequestHead& head) {
   const http::Headers& headers = head.headers;
   if (headers.get("sec-fetch-site")) return true;
+  // Many other clients say "Mozilla/" too, but name no rendering engine.
   const std::string_view agent = headers.get("user-agent").value_or("");
-  if (agent.starts_with("Mozilla/") && agent.find("PowerShell") == std::string_view::npos)
-    return true;
+  if (agent.contains("AppleWebKit/") || agent.contains("Gecko/")) return true;
   // Firefox lets a page replace the User-Agent. Node.js sends Accept-Language too, but with a
   // Sec-Fetch-Mode, which a page cannot set.
   return headers.get("accept-language") && !headers.get("sec-fetch-mode");
@@ -138,7 +134,9 @@ std::optional<Answer> BrowserRules::refuse_host(const http::ServerStream& stream
   std::string text = "This server does not accept the host name in the request.\n\n";
   text += "Use TLS, or allow the name:\n  --host-whitelist \"";
   text.append(host);
-  text += "\"\n\nThis keeps web pages from reaching etcd by DNS rebinding (CVE-2018-5702).";
+  text += "\"\n\n";
+  if (hosts.empty()) text += "A reverse proxy that terminates TLS must set X-Forwarded-For.\n\n";
+  text += "This keeps web pages from reaching etcd by DNS rebinding (CVE-2018-5702).";
   return text_error(421, text);
 }
 
@@ -147,7 +145,9 @@ std::optional<Answer> BrowserRules::refuse_origin(const http::RequestHead& head)
   const std::optional<std::string_view> origin = head.headers.get("origin");
   if (origin && lists_origin(origins, *origin)) return std::nullopt;
   return text_error(403,
-                    "cross-origin request refused; to allow it, add the page's origin to --cors");
+                    "cross-origin request refused; to allow it, add the page's origin to --cors. "
+                    "For this server's own page, a reverse proxy must set X-Forwarded-Host to the "
+                    "browser's Host header");
 }
 
 }  // namespace gatehouse::web

@@ -33,7 +33,9 @@ async function send(path, options, timeoutMs = TIMEOUT_MS) {
   const headers = {...options.headers, "grpc-metadata-x-gatehouse-page": "1", ...(session.token && {authorization: session.token})};
   const answer = await fetch(basePath + path, {...options, headers, signal: AbortSignal.timeout(timeoutMs), cache: "no-store"});
   if (answer.ok) return answer;
-  const body = await answer.json().catch(() => ({}));
+  // A request that looks like another site's is refused in plain text, which has the remedy.
+  const inText = answer.status === 403 && answer.headers.get("content-type")?.startsWith("text/plain");
+  const body = inText ? {message: (await answer.text()).trim()} : await answer.json().catch(() => ({}));
   const disabled = answer.status === 404 && path.startsWith("/v3/");
   throw new ApiError(answer.status, body.code, body.message ?? (disabled ? "The REST gateway is disabled on this server." : `${path}: HTTP ${answer.status}`));
 }

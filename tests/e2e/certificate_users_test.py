@@ -16,7 +16,7 @@ from tests.lib.etcd_rest import b64, try_post
 from tests.lib.go_cases import needs_go
 
 FLAGS = ("--bcrypt-cost=4", "--unsafe-no-fsync")
-BROWSERS = ({"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}, {"User-Agent": "Mozilla/5.0"})
+BROWSERS = ({"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}, {"User-Agent": "Mozilla/5.0 AppleWebKit/605"})
 
 
 class CertificateUsers(Case):

@@ -17,11 +17,12 @@ from tests.e2e import h2, support
 from tests.e2e.support import Case, connect, read_all
 from tests.lib import certificates, cluster, etcd_grpc
 from tests.lib.cluster import GATEHOUSECTL, wait_for
-from tests.lib.etcd_rest import b64, try_post
+from tests.lib.etcd_rest import b64, request, try_post
 
 MEMBER = os.environ.get("GATEHOUSE_MEMBER", cluster.OURS)
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/security.md"
 COUNTS = "gatehouse_limits_reached_total"
+FIREFOX = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
 BROWSERS = ("--host-whitelist=127.0.0.1,good.example", "--cors=http://good.example:80")
 
 
@@ -228,7 +229,7 @@ class Strangers(Case):
             self.assertEqual(self.ask(server, "any.example", "http://other.example"), 200)
 
     def test_other_sites_are_refused_by_default(self):
-        browser = {"User-Agent": "Mozilla/5.0"}
+        browser = {"User-Agent": FIREFOX}
         for server in self.each():
             for method in ("POST", "OPTIONS"):
                 self.assertEqual(self.ask(server, "127.0.0.1", "http://other.example", method), 403)
@@ -238,7 +239,38 @@ class Strangers(Case):
             self.assertEqual(self.ask(server, "localhost", f"http://localhost:{server.port}", more=browser), 200)
             self.assertEqual(self.ask(server, "other.example", None), 200, "a client that is not a browser")
             peer_port = f"{server.member.members[0].peer_url}/members"
-            self.assertEqual([support.curl(peer_port, "-A", agent)[1] for agent in ("Go-http-client/1.1", "Mozilla/5.0")], ["1.1 200", "1.1 403"])
+            self.assertEqual([support.curl(peer_port, "-A", agent)[1] for agent in ("Go-http-client/1.1", FIREFOX)],
+                             ["1.1 200", "1.1 403"])
+
+    def test_other_programs_may_use_any_name_for_loopback(self):
+        upgrade = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
+                   "Sec-WebSocket-Key": "A" * 22 + "=="}
+        for server in self.each():
+            origin = f"http://etcd.example:{server.port}"  # as Python's websocket-client sends it
+            self.assertEqual(self.ask(server, "etcd.example", origin, "GET", upgrade), 101)
+            self.assertEqual(self.ask(server, "etcd.example", origin, "GET", upgrade | {"User-Agent": FIREFOX}), 421)
+            monitor = {"Host": "etcd.example", "User-Agent": "Mozilla/5.0 (compatible; monitor/2.0)"}
+            self.assertEqual(request(server, "GET", "/health", None, monitor).status, 200)
+
+    def test_the_own_page_is_told_which_header_its_reverse_proxy_lacks(self):
+        without_tls = {"User-Agent": FIREFOX, "Origin": "http://front.example", "Content-Type": "application/json"}
+        with_tls = without_tls | {"Origin": "https://front.example:443", "Host": "front.example", "Sec-Fetch-Site": "same-origin"}
+        for server in self.each():
+            for page, status, name, value in ((without_tls, 403, "X-Forwarded-Host", "front.example"),
+                                              (with_tls, 421, "X-Forwarded-For", "192.0.2.1")):
+                for connection in ({}, {"Connection": "close"}):
+                    refused = request(server, "POST", "/v3/kv/put", {"key": b64("page")}, page | connection)
+                    self.assertEqual((refused.status, name in refused.data.decode()), (status, True), refused.data)
+                self.assertEqual(request(server, "POST", "/v3/kv/put", {"key": b64("page")}, page | {name: value}).status, 200)
+
+    def test_another_site_may_link_to_a_key_but_not_embed_it(self):
+        navigation = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate"}
+        for server in self.each():
+            request(server, "PUT", "/v3/key?key=there", "1")
+            for destination, statuses in (("document", [200, 404]), ("object", [403, 403]), ("iframe", [403, 403])):
+                headers = navigation | {"Sec-Fetch-Dest": destination}
+                found = [request(server, "GET", f"/v3/key?key={key}", None, headers).status for key in ("there", "absent")]
+                self.assertEqual(found, statuses, destination)
 
     def test_revoked_certificates_on_both_ports(self):
         """With --listen-client-http-urls there is one for gRPC and one for all else (GHSA-3wh4-j44w-pg92)."""

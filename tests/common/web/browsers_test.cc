@@ -10,6 +10,12 @@
 namespace gatehouse::web {
 namespace {
 
+http::Headers navigation_of(const char* destination) {
+  return {{"sec-fetch-site", "cross-site"},
+          {"sec-fetch-mode", "navigate"},
+          {"sec-fetch-dest", destination}};
+}
+
 TEST(BrowserRules, OnlyOwnAndListedOriginsPass) {
   struct Case {
     const char* what;
@@ -29,8 +35,11 @@ TEST(BrowserRules, OnlyOwnAndListedOriginsPass) {
       {"a file", false, "POST", {{"origin", "null"}}},
       {"JSON", false, "POST", {{"origin", other}, {"content-type", json}}},
       {"an image", false, "GET", {{"sec-fetch-site", "cross-site"}, {"sec-fetch-mode", "no-cors"}}},
-      {"a link", true, "GET", {{"sec-fetch-site", "cross-site"}, {"sec-fetch-mode", "navigate"}}},
-      {"a form", false, "POST", {{"sec-fetch-site", "same-site"}, {"sec-fetch-mode", "navigate"}}},
+      {"a link", true, "GET", navigation_of("document")},
+      {"a form", false, "POST", navigation_of("document")},
+      {"an <object>", false, "GET", navigation_of("object")},
+      {"an <embed>", false, "GET", navigation_of("embed")},
+      {"an <iframe>", false, "GET", navigation_of("iframe")},
       {"behind nginx with TLS",
        true,
        "POST",
@@ -44,8 +53,8 @@ TEST(BrowserRules, OnlyOwnAndListedOriginsPass) {
        false,
        "GET",
        {{"origin", other}, {"x-forwarded-for", "192.0.2.1"}}},
-      {"behind a bare proxy_pass", true, "PUT", {{"origin", other}, {"connection", "close"}}},
-      {"a preflight through nginx", false, "OPTIONS", {{"origin", other}, {"connection", "close"}}},
+      {"a closing connection", false, "PUT", {{"origin", other}, {"connection", "close"}}},
+      {"a preflight through nginx", false, "OPTIONS", {{"origin", other}, {"via", "1.1 nginx"}}},
       {"the page's own WebSocket",
        true,
        "GET",
@@ -73,12 +82,15 @@ TEST(BrowserRules, LocalBrowsersMustUseAnOwnName) {
     std::vector<std::string> whitelist;
     const char* client = "127.0.0.1:5";
   };
-  const http::Headers browser = {{"user-agent", "Mozilla/5.0"}};
+  const http::Headers browser = {{"user-agent", "Mozilla/5.0 (X11) AppleWebKit/537.36"}};
   const std::vector<Case> cases = {
       {"curl", true, "other.test", {{"user-agent", "curl/8"}}},
       {"Node.js", true, "other.test", {{"accept-language", "*"}, {"sec-fetch-mode", "cors"}}},
       {"a read", false, "other.test:2379", browser},
-      {"a write", false, "other.test", {{"origin", "http://other.test"}}},
+      {"Firefox", false, "other.test", {{"user-agent", "Mozilla/5.0 (X11) Gecko/20100101"}}},
+      {"a write", false, "other.test", {{"origin", "http://other.test"}, {"accept-language", "*"}}},
+      {"websocket-client", true, "other.test", {{"origin", "http://other.test"}}},
+      {"a monitor", true, "other.test", {{"user-agent", "Mozilla/5.0 (compatible; monitor/2.0)"}}},
       {"a disguise", false, "other.test", {{"user-agent", "curl/8"}, {"accept-language", ""}}},
       {"a made-up reverse proxy",
        false,
@@ -88,11 +100,14 @@ TEST(BrowserRules, LocalBrowsersMustUseAnOwnName) {
        true,
        "other.test",
        {{"sec-fetch-site", "same-origin"}, {"x-forwarded-for", "192.0.2.1"}}},
-      {"a bare one",
-       true,
+      {"a closing connection",
+       false,
        "other.test",
        {{"sec-fetch-site", "same-origin"}, {"connection", "close"}}},
-      {"a WebSocket through it", true, "other.test", {{"origin", "https://other.test"}}},
+      {"a WebSocket through nginx with TLS",
+       true,
+       "other.test",
+       {{"origin", "https://other.test"}, {"accept-language", "en"}}},
       {"PowerShell", true, "other.test", {{"user-agent", "Mozilla/5.0 (Linux) PowerShell/7.4"}}},
       {"a tunnel", true, "localhost:8080", browser},
       {"an address", true, "[::1]:2379", browser},
