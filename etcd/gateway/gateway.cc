@@ -65,8 +65,8 @@ void set_password(rpc::Metadata& metadata, const etcd::Credentials& credentials)
 }  // namespace
 
 Result<std::string> Context::request_from(std::string_view json) const {
-  Result<std::string> request = transcoder.json_to_proto(info.route, json, form);
-  if (request.ok()) GATEHOUSE_RETURN_IF_ERROR(query.apply(json, *request));
+  Result<std::string> request = transcoder.json_to_proto(info.route, json, form, query.surplus());
+  if (request.ok()) GATEHOUSE_RETURN_IF_ERROR(query.apply(*request));
   return request;
 }
 

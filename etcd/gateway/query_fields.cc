@@ -7,7 +7,6 @@
 #include "common/base/ascii.h"
 #include "common/base/prefix.h"
 #include "common/codec/base64.h"
-#include "common/codec/json_value.h"
 #include "common/codec/json_writer.h"
 #include "common/codec/proto_fields.h"
 #include "common/rpc/typed.h"
@@ -86,23 +85,6 @@ bool has_field(std::string_view message, uint32_t number) {
   return false;
 }
 
-// The transcoder skips unknown fields, as etcd does, so a document that was meant as the value
-// would be stored as an empty one. It has validated the values of the known fields.
-Status check_body_fields(const google::protobuf::Descriptor& type, std::string_view json) {
-  if (json.find_first_not_of(" \t\r\n") == std::string_view::npos) return Status();
-  Status unknown;
-  const Status parsed =
-      codec::JsonValue::visit_object(json, [&](std::string_view name, const auto&) {
-        if (!unknown.ok() || transcode::find_field(type, name) != nullptr) return;
-        const bool put = &type == etcdserverpb::PutRequest::descriptor();
-        unknown =
-            invalid_argument(std::string(name) + ": not a field of " + std::string(type.name()) +
-                             (put ? "; to store a document, use PUT /v3/key" : ""));
-      });
-  return parsed.ok() || !unknown.ok() ? unknown
-                                      : invalid_argument("the body is not one JSON object");
-}
-
 }  // namespace
 
 QueryFields QueryFields::parse(const transcode::Route& route, std::string_view query,
@@ -122,6 +104,7 @@ Status QueryFields::read(std::string_view query) {
     if (name.empty()) continue;  // "_" is the usual cache buster
     if (!seen.insert(name).second)
       return invalid_argument(std::string(given) + ": repeated parameter");
+    if (given == "encoding") has_encoding_ = true;
     // Clients of etcd's WebSocket gateway may name the method that it uses anyway.
     if (given == "encoding" || (given == "method" && value == "POST")) continue;
     const std::string_view rest =
@@ -185,11 +168,10 @@ Status QueryFields::check(std::string_view message) const {
              : Status();
 }
 
-Status QueryFields::apply(std::string_view json, std::string& request) const {
+Status QueryFields::apply(std::string& request) const {
   if (!refusal_.ok() || first_field_.empty()) return refusal_;
   if (type_ != &etcdserverpb::WatchCreateRequest::default_instance()) {
     GATEHOUSE_RETURN_IF_ERROR(check(request));
-    GATEHOUSE_RETURN_IF_ERROR(check_body_fields(*type_->GetDescriptor(), json));
     return merge(request);
   }
   etcdserverpb::WatchRequest watch;

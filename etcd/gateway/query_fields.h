@@ -10,7 +10,6 @@
 //
 // A body is complete if it has the request's first field: the key, ID, TTL or revision. etcd would
 // carry it out and ignore the URL, so a write with a complete body takes no field from there.
-// Unknown fields of a body are skipped, as in etcd, only if the URL has no fields.
 //
 // Immutable; any thread.
 #pragma once
@@ -20,6 +19,7 @@
 
 #include "common/base/status.h"
 #include "common/http/headers.h"
+#include "etcd/transcode/json_input.h"
 #include "etcd/transcode/route_table.h"
 
 namespace gatehouse::gateway {
@@ -29,9 +29,16 @@ class QueryFields {
   static QueryFields parse(const transcode::Route& route, std::string_view query,
                            const http::Headers& headers);
 
-  // Adds the fields to `request`, which is the body `json` encoded for that route. InvalidArgument
-  // if the request is refused.
-  Status apply(std::string_view json, std::string& request) const;
+  // How to read the body. A URL with fields or with `encoding` is not meant for etcd's gateway, so
+  // no client relies on its leniency there.
+  transcode::Surplus surplus() const {
+    return has_encoding_ || !first_field_.empty() ? transcode::Surplus::kRefuse
+                                                  : transcode::Surplus::kSkip;
+  }
+
+  // Adds the fields to `request`, which is the body encoded for that route. InvalidArgument if the
+  // request is refused.
+  Status apply(std::string& request) const;
 
  private:
   Status read(std::string_view query);
@@ -43,6 +50,7 @@ class QueryFields {
   Status refusal_;                                   // whatever the body is
   std::string first_field_;  // the first parameter that sets a field; empty if none does
   std::string encoded_;
+  bool has_encoding_ = false;
   bool prefix_ = false;
   bool from_key_ = false;
 };

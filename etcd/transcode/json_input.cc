@@ -1,5 +1,7 @@
 #include "etcd/transcode/json_input.h"
 
+#include <fmt/format.h>
+
 #include <cstdint>
 
 #include "common/base/check.h"
@@ -25,12 +27,31 @@ bool holds_conditions(const Descriptor& type) {
   return type.name() == "TxnRequest" || type.name() == "Compare";
 }
 
+// The field that a JSON member with this name sets, in either spelling. Null if there is none.
+const FieldDescriptor* find_json_field(const Descriptor& type, std::string_view name) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor* field = type.field(i);
+    if (name == field->name() || name == field->json_name()) return field;
+  }
+  return nullptr;
+}
+
+std::string describe_unknown_field(const Descriptor& type, std::string_view name) {
+  std::string_view remedy;
+  if (name == "prefix" || name == "from_key") {
+    remedy = " (set range_end, or give it and the key in the URL)";
+  } else if (type.name() == "PutRequest") {
+    remedy = " (to store a document or to set a ttl, use PUT /v3/key)";
+  }
+  return fmt::format("field {} is unknown to {}{}", name, type.name(), remedy);
+}
+
 uint32_t number_of(const FieldDescriptor& field) { return static_cast<uint32_t>(field.number()); }
 
 class Reader {
  public:
-  Reader(std::string_view text, std::string& out, BytesAs bytes)
-      : text_(text), cursor_(text), out_(out), bytes_(bytes) {}
+  Reader(std::string_view text, std::string& out, BytesAs bytes, Surplus surplus)
+      : text_(text), cursor_(text), out_(out), bytes_(bytes), surplus_(surplus) {}
 
   Status read(const Descriptor& type) {
     if (cursor_.peek() != '{') {
@@ -40,6 +61,10 @@ class Reader {
     const size_t begin = cursor_.offset();
     if (read_object(type, 0) && !is_utf8(text_.substr(begin, cursor_.offset() - begin))) {
       cursor_.fail("text that is not UTF-8 before the end");
+    }
+    if (surplus_ == Surplus::kRefuse && !cursor_.failed() &&
+        cursor_.peek() != codec::JsonCursor::kEnd) {
+      cursor_.fail("unexpected text after the object");
     }
     return cursor_.status();
   }
@@ -53,11 +78,10 @@ class Reader {
     bool first = true;
     codec::JsonString name;
     while (cursor_.next_member(first, name)) {
-      const FieldDescriptor* field = find_field(type, name.text(scratch_));
+      const FieldDescriptor* field = find_json_field(type, name.text(scratch_));
       if (field == nullptr) {
-        if (holds_conditions(type)) {
-          return cursor_.fail("field " + std::string(name.text(scratch_)) + " is unknown to " +
-                              std::string(type.name()));
+        if (surplus_ == Surplus::kRefuse || holds_conditions(type)) {
+          return cursor_.fail(describe_unknown_field(type, name.text(scratch_)));
         }
         if (!cursor_.skip_value(depth + 1)) return false;
         continue;
@@ -239,22 +263,15 @@ class Reader {
   codec::JsonCursor cursor_;
   std::string& out_;
   const BytesAs bytes_;
+  const Surplus surplus_;
   std::string scratch_;  // of strings with escapes
 };
 
 }  // namespace
 
-const FieldDescriptor* find_field(const Descriptor& type, std::string_view name) {
-  for (int i = 0; i < type.field_count(); ++i) {
-    const FieldDescriptor* field = type.field(i);
-    if (name == field->name() || name == field->json_name()) return field;
-  }
-  return nullptr;
-}
-
-Status append_proto(const Descriptor& type, std::string_view text, std::string& out,
-                    BytesAs bytes) {
-  return Reader(text, out, bytes).read(type);
+Status append_proto(const Descriptor& type, std::string_view text, std::string& out, BytesAs bytes,
+                    Surplus surplus) {
+  return Reader(text, out, bytes, surplus).read(type);
 }
 
 }  // namespace gatehouse::transcode

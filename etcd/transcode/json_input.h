@@ -4,6 +4,7 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -12,13 +13,13 @@
 
 namespace gatehouse::transcode {
 
-// The field that a JSON member with this name sets, in either spelling. Null if there is none.
-const google::protobuf::FieldDescriptor* find_field(const google::protobuf::Descriptor& type,
-                                                    std::string_view name);
+// What happens to unknown fields, at any depth, and to text after the object. etcd skips both.
+enum class Surplus : uint8_t { kSkip, kRefuse };
 
 // Appends the message that the first value of `text`, an object, stands for. InvalidArgument, with
 // the offset in `text`, where there is none; what `out` has got by then is of no use.
 Status append_proto(const google::protobuf::Descriptor& type, std::string_view text,
-                    std::string& out, BytesAs bytes = BytesAs::kBase64);
+                    std::string& out, BytesAs bytes = BytesAs::kBase64,
+                    Surplus surplus = Surplus::kSkip);
 
 }  // namespace gatehouse::transcode

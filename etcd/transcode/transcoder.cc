@@ -21,14 +21,14 @@ constexpr size_t kNamesBytes = 256;   // of the fields of a small answer
 }  // namespace
 
 Result<std::string> Transcoder::json_to_proto(const Message& type, std::string_view json,
-                                              BytesAs form) const {
+                                              BytesAs form, Surplus surplus) const {
   if (json.size() > max_json_bytes_) {
     return resource_exhausted("JSON of " + std::to_string(json.size()) + " bytes, more than " +
                               std::to_string(max_json_bytes_));
   }
   std::string bytes;
   if (json.find_first_not_of(" \t\r\n") == std::string_view::npos) return bytes;
-  GATEHOUSE_RETURN_IF_ERROR(append_proto(*type.GetDescriptor(), json, bytes, form));
+  GATEHOUSE_RETURN_IF_ERROR(append_proto(*type.GetDescriptor(), json, bytes, form, surplus));
   return bytes;
 }
 

@@ -17,6 +17,7 @@
 
 #include "common/base/result.h"
 #include "common/base/status.h"
+#include "etcd/transcode/json_input.h"
 #include "etcd/transcode/limits.h"
 #include "etcd/transcode/route_table.h"
 #include "etcd/transcode/text_bytes.h"
@@ -29,15 +30,17 @@ class Transcoder {
   explicit Transcoder(size_t max_json_bytes = kDefaultMaxJsonBytes)
       : max_json_bytes_(max_json_bytes) {}
 
-  // The first JSON value of `json` as a message of the route's request type; bytes after it are
-  // ignored; nothing but white space is the empty message. InvalidArgument, with the place, when it
-  // is no JSON object or does not fit the message; ResourceExhausted beyond the bounds of limits.h.
+  // The first JSON value of `json` as a message of the route's request type; nothing but white
+  // space is the empty message. InvalidArgument, with the place, when it is no JSON object or does
+  // not fit the message; ResourceExhausted beyond the bounds of limits.h.
   Result<std::string> json_to_proto(const Route& route, std::string_view json,
-                                    BytesAs form = BytesAs::kBase64) const {
-    return json_to_proto(*route.request, json, form);
+                                    BytesAs form = BytesAs::kBase64,
+                                    Surplus surplus = Surplus::kSkip) const {
+    return json_to_proto(*route.request, json, form, surplus);
   }
   Result<std::string> json_to_proto(const google::protobuf::Message& type, std::string_view json,
-                                    BytesAs form = BytesAs::kBase64) const;
+                                    BytesAs form = BytesAs::kBase64,
+                                    Surplus surplus = Surplus::kSkip) const;
 
   // Appends the route's response message in `bytes` to `out` as one line of JSON without a line
   // feed. Internal when the bytes are no such message or a string in them is not UTF-8; `out` is

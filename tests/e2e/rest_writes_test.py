@@ -47,8 +47,8 @@ class Writes(RestCase):
         plain = outcome = send("", json.dumps(fields) if fields else None, {})
         self.assertLess(plain[0], 300, (route, plain))
         for query, body, headers in inputs(fields):
-            if ("/txn" in route and not query and not headers) or ("keepalive" in route and body == BODIES[-1]):
-                continue  # etcd's own request, and a stream of two requests
+            if "keepalive" in route and body == BODIES[-1]:
+                continue  # a stream of two requests
             if outcome[0] < 300:
                 revision = reset()
             outcome = send(query, body, headers)
@@ -85,6 +85,19 @@ class Writes(RestCase):
             # Even a default value in the body would override the URL.
             self.expect(400, server, "POST", "/v3/kv/put?key=k&value=url", {"value": ""})
             self.expect(400, server, "POST", "/v3/kv/put?key=k&lease=8", {"lease": 0})
+
+    def test_a_body_in_text_has_only_known_fields(self) -> None:
+        for server in self.servers(self.users(enabled=False)):
+            for path, body, field in (("kv/put", {"key": "k", "value": "v", "ttl": 30}, "ttl"),
+                                      ("kv/put", {"key": "k", "vlaue": "v"}, "vlaue"),
+                                      ("kv/range", {"key": "k", "prefix": True}, "prefix"),
+                                      ("kv/txn", {"success": [{"request_put": {"key": "k", "ttl": 30}}]}, "ttl"),
+                                      ("lease/grant", {"ttl": 30}, "ttl"),
+                                      ("watch", {"create_request": {"key": "k", "prefix": True}}, "prefix")):
+                refused = self.expect(400, server, "POST", f"/v3/{path}?encoding=text", body)
+                self.assertIn(f"field {field} is unknown", refused.data.decode())
+            self.expect(404, server, "GET", "/v3/key?key=k")
+            self.post(server, "/v3/kv/put", {"key": b64("as in etcd"), "ttl": 30})
 
     def test_a_service_that_cannot_be_registered_has_an_error(self) -> None:
         admin = self.users(enabled=False)

@@ -18,10 +18,11 @@ using ::testing::StartsWith;
 // The request in protobuf's text format, or the reason for its refusal.
 std::string outcome_of(const transcode::Route& route, std::string_view query, std::string_view body,
                        const http::Headers& headers = {}) {
-  Result<std::string> request =
-      transcode::Transcoder().json_to_proto(route, body, transcode::BytesAs::kText);
+  const QueryFields fields = QueryFields::parse(route, query, headers);
+  Result<std::string> request = transcode::Transcoder().json_to_proto(
+      route, body, transcode::BytesAs::kText, fields.surplus());
   if (!request.ok()) return request.status().message();
-  const Status status = QueryFields::parse(route, query, headers).apply(body, *request);
+  const Status status = fields.apply(*request);
   if (!status.ok()) return status.message();
   const std::unique_ptr<google::protobuf::Message> message(route.request->New());
   EXPECT_TRUE(message->ParseFromString(*request));
@@ -69,12 +70,37 @@ TEST(QueryFields, NamesThePartThatItRefuses) {
       {"kv/range?prefx", key, "prefx: not a parameter"},
       {"kv/range?limit=x", key, "limit=x"},
       {"kv/range?key=a&key=b", "", "key: repeated parameter"},
-      {"kv/range?key=a", R"({"prefix":true})", "prefix: not a field of RangeRequest"},
+      {"kv/range?key=a", R"({"prefix":true})", "JSON: field prefix is unknown to RangeRequest"},
       {"kv/range?prefix", R"({"key":"a","range_end":"z"})", "range_end excludes"},
       {"watch?key=b", R"({"create_request":{"key":"a"}})", "key is in both"},
       {"cluster/member/add?isLearner", R"({"peerURLs":["http://a:1"]})", "isLearner: not a"},
   };
   for (const QueryCase& each : cases) EXPECT_THAT(each.outcome(), StartsWith(each.expected));
+}
+
+TEST(QueryFields, OnlyAUrlForEtcdsGatewayMakesTheBodyLenient) {
+  const QueryCase cases[] = {
+      {"kv/put?_=1&method=POST", R"({"key":"a","ttl":30} x)", R"(key: "a")"},
+      {"kv/put?encoding=text", "{\"key\":\"a\"} \r\n", R"(key: "a")"},
+      {"kv/put?encoding=text", R"({"key":"a","ttl":30})",
+       "JSON: field ttl is unknown to PutRequest (to store a document or to set a ttl, use PUT"},
+      {"kv/put?encoding=base64", R"({"key":"a","vlaue":"v"})", "JSON: field vlaue is unknown"},
+      {"kv/put?encoding=text", R"({"key":"a"}{"key":"b"})", "JSON: unexpected text after"},
+      {"kv/range?encoding=text", R"({"key":"a","prefix":true})",
+       "JSON: field prefix is unknown to RangeRequest (set range_end"},
+      {"kv/txn?encoding=text", R"({"success":[{"request_put":{"key":"a","ttl":30}}]})",
+       "JSON: field ttl is unknown to PutRequest"},
+      {"kv/txn?encoding=text", R"({"success":[{"put":{"key":"a"}}]})",
+       "JSON: field put is unknown to RequestOp"},
+      {"watch?key=a", R"({"create_request":{"revision":5}})",
+       "JSON: field revision is unknown to WatchCreateRequest"},
+      {"watch?key=a", R"({"start_revision":5})", "JSON: field start_revision is unknown"},
+  };
+  for (const QueryCase& each : cases) EXPECT_THAT(each.outcome(), StartsWith(each.expected));
+  for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
+    EXPECT_THAT(outcome_of(route, "encoding=text", R"({"x":1})"), StartsWith("JSON: field x is"))
+        << route.path;
+  }
 }
 
 TEST(QueryFields, NoRouteIgnoresAParameterOrAPrecondition) {

@@ -24,8 +24,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const QueryFields fields = QueryFields::parse(route, input.substr(1, newline - 1), {});
 
   for (const BytesAs form : {BytesAs::kBase64, BytesAs::kText}) {
-    auto request = transcoder.json_to_proto(route, body, form);
-    if (!request.ok() || !fields.apply(body, *request).ok()) continue;
+    auto request = transcoder.json_to_proto(route, body, form, fields.surplus());
+    if (!request.ok() || !fields.apply(*request).ok()) continue;
     CHECK(std::unique_ptr<google::protobuf::Message>(route.request->New())
               ->ParseFromString(*request));
   }
