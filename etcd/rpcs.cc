@@ -78,6 +78,7 @@ constexpr Rpc kRpcs[] = {
      .repeatable = true,
      .client_retries = true,
      .work = Work::kOtherRead,
+     .keys = KeysIn::kWholeStore,  // an ID is enough to revoke a lease, and so to delete its keys
      .rest_path = "/lease/leases",
      .old_rest_path = "/kv/lease/leases"},
     {.path = "/etcdserverpb.Cluster/MemberAdd",

@@ -93,7 +93,8 @@ class Refused final : public rpc::ServerHandler {
   void on_message(std::string_view) override {}
   void on_half_close() override {
     call_.finish(Status(StatusCode::kPermissionDenied,
-                        "this proxy serves one namespace, and " + call_.method().name +
+                        "this proxy serves one namespace (--namespace), and " +
+                            call_.method().name +
                             " would show what is outside of it: ask a member"));
   }
   void on_cancel(const Status&) override {}

@@ -143,8 +143,8 @@ foreach(oracle etcd-3.4 etcd-3.7)
   conformance_test(mirror-part-grpc-${oracle} grpc --oracle ${oracle} --mirror w --proxy $<TARGET_FILE:gatehouse-proxy>)
 endforeach()
 
-# Within a namespace: nothing looks otherwise, but that a snapshot is refused. (Left out are overlaps in a transaction with
-# deletes from a key on, which 3.4 overlooks where they have no end.)
+# Within a namespace: nothing looks otherwise, but that a snapshot and the list of leases are refused. (Left out are overlaps in
+# a transaction with deletes from a key on, which 3.4 overlooks where they have no end.)
 foreach(session etcdctl rest grpc)
   conformance_test(namespace-${session} ${session} --namespace ns/ --skip txn-rules --proxy $<TARGET_FILE:gatehouse-proxy>)
 endforeach()

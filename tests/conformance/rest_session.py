@@ -98,7 +98,7 @@ def leases(rest, v):
         rest(f"{v}/{path}", {"ID": str(number), "keys": True}, tidy=about_100s)
     rest(f"{v}/lease/timetolive", {"ID": "78"})
     for path in ("lease/leases", "kv/lease/leases"):
-        rest(f"{v}/{path}", {}, tidy=lambda outcome: [lease for lease in outcome["body"]["leases"]
+        rest(f"{v}/{path}", {}, tidy=lambda outcome: [lease for lease in outcome["body"].get("leases", [])
                                                       if lease["ID"] == str(number)])
     rest(f"{v}/kv/lease/revoke", {"ID": granted["body"]["ID"]})
     rest(f"{v}/lease/revoke", {"ID": str(number)})

@@ -81,6 +81,17 @@ class Namespace(Case):
             ctl(self.member, "lease", "revoke", lease)
             ctl(self.member, "put", "a", "of others")
 
+    def test_the_list_of_leases_is_refused(self):
+        foreign = ctl(self.member, "lease", "grant", "60").split()[1]
+        for proxy in self.both():
+            code, out, err = try_ctl(proxy.endpoint, "lease", "list", program=cluster.GATEHOUSECTL)
+            self.assertEqual((code != 0, out), (True, ""))
+            self.assertRegex(err, r"--namespace.*ask a member")
+            for path in ("/v3/lease/leases", "/v3/kv/lease/leases"):
+                self.assertEqual(try_post(proxy.port, path, {})[0], 403)
+            self.assertEqual(try_ctl(proxy.endpoint, "doctor", program=cluster.GATEHOUSECTL)[0], 0)
+        ctl(self.member, "lease", "revoke", foreign)
+
     def test_locks_and_elections_are_below(self):
         for proxy in self.both():
             _, granted = try_post(proxy.port, "/v3/lease/grant", {"TTL": 60})

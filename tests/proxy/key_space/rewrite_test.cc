@@ -37,7 +37,8 @@ void expect(Rewrite::Function function, const std::string& before, const std::st
 TEST(Rewrite, EveryRpcIsDecidedUpon) {
   for (const services::Rpc& rpc : services::all_rpcs()) {
     const std::string path = "/" + std::string(rpc.service) + "/" + std::string(rpc.name);
-    EXPECT_EQ(rewrite_of(path).refused, rpc.name == "Snapshot") << path;
+    EXPECT_EQ(rewrite_of(path).refused, rpc.name == "Snapshot" || rpc.name == "LeaseLeases")
+        << path;
     EXPECT_EQ(rewrite_of(path).passes(), etcd::find_rpc(path)->keys == etcd::KeysIn::kNone)
         << path << " has keys, and nothing in proxy/key_space rewrites them";
   }

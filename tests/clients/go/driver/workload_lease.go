@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -44,7 +45,13 @@ func leaseLifecycles(r *run) func() {
 			r.report(lostLease, "LeaseTimeToLive", "the lease is unknown")
 		}
 		if item == 0 {
-			retried(r, "LeaseLeases", func(ctx context.Context) (any, error) { return c.Leases(ctx) })
+			retried(r, "LeaseLeases", func(ctx context.Context) (any, error) {
+				_, err := c.Leases(ctx)
+				if err != nil && strings.Contains(err.Error(), "this proxy serves one namespace") {
+					err = nil // The refusal is that proxy's answer.
+				}
+				return nil, err
+			})
 		}
 		once(r, "LeaseRevoke", func(ctx context.Context) (any, error) {
 			_, err := c.Revoke(ctx, id)
