@@ -53,6 +53,9 @@ Status ServiceFilter::add(std::string_view name, std::string_view value) {
   if (name == "service") {
     services.push_back(canonical_name(value));
   } else if (name == "tag") {
+    if (value.contains(',')) {
+      return invalid_argument("tag must not contain a comma; repeat the parameter for each tag");
+    }
     tags.emplace_back(value);
   } else {
     while (!value.empty()) {

@@ -189,6 +189,7 @@ class LocalServices(Case):
         self.assertEqual(listed(""), [("db.cluster.local", target), ("web.cluster.local", target)])
         self.assertEqual(listed("?tag=metrics"), [("web.cluster.local", target)])
         self.assertEqual(listed("?tag=none"), [])
+        self.assertEqual(cluster.http_get(proxy.port, "/services?tag=eu,metrics")[0], 400)
 
     def test_the_list_is_for_those_who_may_read_it(self) -> None:
         members, member = self.members_with_users()

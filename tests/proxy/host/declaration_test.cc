@@ -270,6 +270,27 @@ TEST_F(DeclarationTest, WhatIsRefusedWhenPostedStillLoadsIfItWasSaved) {
   }
 }
 
+TEST_F(DeclarationTest, ATagWithACommaIsRefusedUnlessItWasSaved) {
+  const std::string entry = R"({name: a, port: 1, tags: [x, "eu,metrics"]})";
+  const std::string error = R"(tags: "eu,metrics" contains a comma; list each tag separately)";
+  EXPECT_EQ(parse_declaration("F", entry, "h").status().message(), error);
+  EXPECT_THAT(parse_declaration("F", entry, "h", /*saved=*/true)->tags,
+              ElementsAre("x", "eu,metrics"));
+  EXPECT_THAT(parse_declaration("F", R"({name: a, port: 1, tags: "eu,metrics"})", "h")->tags,
+              ElementsAre("eu", "metrics"));
+
+  const std::string file = "services: [" + entry + R"(]
+templates: [{source: /a, destination: /b, services: a, tags: ["eu,metrics"]}])";
+  const auto parse = [&](bool saved) {
+    return *parse_declarations("F", {file, true}, "h", /*has_options=*/false, /*dry_run=*/true,
+                               saved);
+  };
+  EXPECT_THAT(parse(false).mistakes,
+              ElementsAre("F:1: services: " + error, "F:2: templates: " + error));
+  EXPECT_THAT(parse(true).mistakes, IsEmpty());
+  EXPECT_THAT(parse(true).entries.at(0).service.tags, ElementsAre("x", "eu,metrics"));
+}
+
 TEST_F(DeclarationTest, AnInvalidCheckRejectsOnlyItsService) {
   read("services:\n- {name: a, checks: [{port: 1}, {prot: 2}]}\n- {name: b, checks: [{port: 1}]}");
   EXPECT_THAT(mistakes_, ElementsAre("F:2: services[0].checks[1].prot: unknown key"));
