@@ -17,6 +17,7 @@
 #include "etcd/usage/audit_log.h"
 #include "proxy/debug_pages.h"
 #include "proxy/host/declarations/store.h"
+#include "proxy/host/problems.h"
 #include "proxy/host/templates/failing_files.h"
 #include "proxy/limits/client_limits.h"
 #include "proxy/usage/local_clients.h"
@@ -40,6 +41,7 @@ struct Process {
   std::optional<agent::Store> declarations;           // there before the first request
   agent::Agent* agent = nullptr;                      // likewise, unless there are no endpoints
   templates::FailingFiles failing_files;
+  agent::HostProblems host_problems;
   env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;

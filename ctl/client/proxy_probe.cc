@@ -25,6 +25,10 @@ ProxyProblems parse_proxy_problems(std::string_view body) {
       problems.mirrors.push_back(std::move(line));
     } else if (line.starts_with("file ")) {
       problems.files.push_back(std::move(line));
+    } else if (line.starts_with("declaration ")) {
+      problems.declarations.push_back(std::move(line));
+    } else if (line.starts_with("service ")) {
+      problems.services.push_back(std::move(line));
     } else if (line.starts_with("the members refuse")) {
       problems.user = std::move(line);
     } else if (line.starts_with("DNS ")) {

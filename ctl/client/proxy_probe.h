@@ -26,6 +26,9 @@ struct ProxyProblems {
   std::string user;                  // why the members refuse the proxy's --user
   std::string dns;                   // why its DNS queries fail
 
+  std::vector<std::string> declarations;  // "declaration rejected: FILE:LINE"
+  std::vector<std::string> services;      // "service not registered: ID: cause"
+
   // All of `members` in one line.
   std::string member_list() const;
 };

@@ -63,7 +63,7 @@ void Agent::begin(const std::string& inherited) {
 
 void Agent::declare(const Declared& declared) {
   metrics_.rejected.set(static_cast<double>(declared.rejected.size()));
-  problems_ = declared.rejected;
+  rejected_ = declared.rejected;
   registers_ = !declared.services.empty() || !options_.services.group.empty();
   prepare(/*needs_address=*/!declared.templates.empty() || options_.services.has_files);
   services_->set_removed(declared.removed);
@@ -78,6 +78,7 @@ void Agent::declare(const Declared& declared) {
         registry_, *options_.failing_files);
   }
   if (templates_) templates_->declare(declared.templates);
+  publish_problems();
 }
 
 void Agent::change(const ServiceChange& change) {
@@ -162,7 +163,7 @@ void Agent::describe_templates(debug::Part& part) const {
 }
 
 void Agent::describe_rejected(debug::Part& part) const {
-  for (const std::string& error : problems_) {
+  for (const std::string& error : rejected_) {
     if (part.item()) part.add("error", error);
   }
 }
@@ -180,6 +181,16 @@ void Agent::tick() {
   // A new connection may lead to a restored cluster.
   const uint64_t last = cluster_.last_connection();
   if (std::exchange(seen_connection_, last) != last) services_->on_reconnected();
+  publish_problems();
+}
+
+void Agent::publish_problems() {
+  std::map<std::string, std::string> unregistered;
+  for (const auto& [key, instance] : services_->instances()) {
+    std::string cause = services_->problem(instance);
+    if (!cause.empty()) unregistered[instance.service.id()] = std::move(cause);
+  }
+  options_.problems->set(rejected_, unregistered);
 }
 
 void Agent::on_address(const std::string& address) {

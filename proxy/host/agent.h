@@ -26,6 +26,7 @@
 #include "proxy/host/declarations/store.h"
 #include "proxy/host/dns/server.h"
 #include "proxy/host/drain_guard.h"
+#include "proxy/host/problems.h"
 #include "proxy/host/registration/host_address.h"
 #include "proxy/host/registration/local_services.h"
 #include "proxy/host/templates/templates.h"
@@ -42,6 +43,7 @@ struct AgentOptions {
   std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
   const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
   templates::FailingFiles* failing_files = nullptr;             // likewise; required
+  HostProblems* problems = nullptr;                             // likewise; required
 };
 
 class Agent {
@@ -86,6 +88,7 @@ class Agent {
   void prepare(bool needs_address);
   void on_address(const std::string& address);
   void tick();
+  void publish_problems();
 
   loop::EventLoop& loop_;
   catalog::Cluster& cluster_;
@@ -107,7 +110,7 @@ class Agent {
   std::unique_ptr<registration::Registration> own_record_;
   std::unique_ptr<catalog::PrefixSet> proxy_records_;
   std::list<DrainGuard> guards_;
-  std::vector<std::string> problems_;
+  std::vector<std::string> rejected_;
   bool on_duty_ = false;
   bool registers_ = false;  // it has a service or a group
   uint64_t seen_connection_ = 0;

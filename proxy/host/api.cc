@@ -1,5 +1,7 @@
 #include "proxy/host/api.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -14,6 +16,7 @@
 #include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "common/web/parameters.h"
+#include "etcd/client/call.h"
 #include "etcd/client/methods.h"
 #include "etcd/gateway/on_behalf.h"
 #include "proto/rpc.pb.h"
@@ -230,6 +233,7 @@ class ApiRequest final : public http::StreamHandler {
         started_ms_(context.executor.now_ms()),
         context_(context),
         caller_(stream, context.members, kAuthorizeTimeoutMs),
+        as_proxy_(context.executor, context.as_proxy, kAuthorizeTimeoutMs),
         grace_(context.executor, [this] {
           caller_.cancel();
           apply();
@@ -252,15 +256,16 @@ class ApiRequest final : public http::StreamHandler {
     change_.heartbeat = {.passing = change_.action == Change::Action::kPass,
                          .reason = change_.text,
                          .received_ms = static_cast<int64_t>(context_.executor.now_ms())};
-    if (context_.trust == Trust::kAlways && change_.action != Change::Action::kAdd) {
+    if (context_.trust == Trust::kAlways) {
       change_.heartbeat.sender = "\n";  // no header can have this value
-      return apply();
+      return change_.action == Change::Action::kAdd ? authorize_proxy() : apply();
     }
     change_.is_heartbeat() ? authorize_heartbeat() : authorize();
   }
 
   void on_abort(const http::Abort&) override {
     caller_.cancel();
+    as_proxy_.cancel();
     grace_.cancel();
     *stream_ = nullptr;
   }
@@ -288,16 +293,34 @@ class ApiRequest final : public http::StreamHandler {
                  [this, needed](const rpc::CallResult& result, std::string_view) {
                    if (result.status.ok())
                      change_.heartbeat.authorized_ms = context_.executor.now_ms();
+                   if (result.status.ok() && needs_proxys_permission()) return authorize_proxy();
                    if (accepts(result.status)) return apply();
                    grace_.cancel();
                    std::string why = "the members have not allowed the change";
-                   if (context_.trust == Trust::kAlways) {
-                     why = "the proxy's --user may not write " + key();
-                   } else if (result.status.code() == StatusCode::kPermissionDenied) {
+                   if (result.status.code() == StatusCode::kPermissionDenied) {
                      why += ": the user must be allowed to write " + needed;
                    }
                    refuse(result.status.with_context(why));
                  });
+  }
+
+  // After authorize() has succeeded. If it needed no credentials, the cluster has no users.
+  bool needs_proxys_permission() {
+    return change_.action == Change::Action::kAdd && !etcd::credentials_of(stream()).value.empty();
+  }
+
+  // The proxy writes the record as its own user, and only once the service is healthy. A denial
+  // then would no longer reach the client.
+  void authorize_proxy() {
+    const std::string record = context_.key_namespace + key();
+    etcdserverpb::TxnRequest request;
+    request.add_failure()->mutable_request_delete_range()->set_key(record);
+    as_proxy_.call(client::kTxn, request, [this, record](const Status& status, const auto&) {
+      if (status.ok() || is_outage(status)) return apply();
+      refuse(Status(StatusCode::kPermissionDenied,
+                    fmt::format("the proxy may not write {} ({}); give the proxy a --user who may",
+                                record, status.message())));
+    });
   }
 
   // authorize() costs a Raft entry and needs a quorum. For a sender that has passed it, a read
@@ -323,10 +346,13 @@ class ApiRequest final : public http::StreamHandler {
                  });
   }
 
+  static bool is_outage(const Status& status) {
+    return status.code() == StatusCode::kUnavailable ||
+           status.code() == StatusCode::kDeadlineExceeded;
+  }
+
   bool accepts(const Status& status) const {
-    const bool outage =
-        status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
-    return status.ok() || (outage && (grace_.armed() || context_.trust != Trust::kNone));
+    return status.ok() || (is_outage(status) && (grace_.armed() || context_.trust != Trust::kNone));
   }
 
   void apply() {
@@ -348,6 +374,7 @@ class ApiRequest final : public http::StreamHandler {
   std::string body_;
   Change change_;
   etcd::HttpCaller caller_;
+  client::SerialCaller as_proxy_;
   env::Timer grace_;  // armed for the heartbeat of a known sender
 };
 

@@ -15,8 +15,9 @@
 //
 // The answer is {"service":…,"instance":…}, or an error as the gateway's. Other hosts and pages in
 // browsers get 403. The members decide whether the client may write the service's key or, for
-// the whole host, all keys of the domain. The answer to a drain also has "host" and "leftovers_ms":
-// for that long, the cluster may have records that only the previous process declared.
+// the whole host, all keys of the domain. A new service is also refused if the proxy may not write
+// its key. The answer to a drain also has "host" and "leftovers_ms": for that long, the cluster may
+// have records that only the previous process declared.
 //
 // Thread: the stream's.
 #pragma once
@@ -39,20 +40,22 @@ struct ApiOptions {
   uint64_t record_lifetime_ms = 0;  // how long records can outlive their process
 };
 
-// When a change needs no approval from the members.
+// When the members need not approve the client.
 enum class Trust : uint8_t {
   kNone,
   kInOutage,  // the proxy has no user, so it can do nothing that any caller could not
-  kAlways,    // --services-socket. A new service is still checked against the proxy's own role
+  kAlways,    // --services-socket
 };
 
 // All that it refers to outlives the stream.
 struct ApiContext {
   env::Executor& executor;        // the stream's
   etcd::PasswordTarget& members;  // for calls with the client's credentials
+  rpc::CallTarget& as_proxy;      // for calls with the proxy's; it adds no namespace
   Store& store;
   Agent* agent;  // null without --endpoints. Tasks for it are posted from the store's executor
   ApiOptions options;
+  std::string key_namespace;
   Trust trust;
 };
 

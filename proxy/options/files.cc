@@ -1,9 +1,12 @@
 #include "proxy/options/files.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <vector>
 
+#include "common/base/file_state.h"
 #include "common/tls/credentials.h"
 #include "common/tls/faults.h"
 #include "proxy/host/templates/render.h"
@@ -57,6 +60,15 @@ void check_certificate_usages(const Options& options, config::Mistakes* mistakes
     if (route.member_tls.cert_file == options.member_tls.cert_file) continue;
     mistakes->add("", check_usage(route).with_context("route " + route.name));
   }
+}
+
+Status check_declarations(const Options& options) {
+  agent::Sources sources = service_sources(options);
+  if (!file_state(sources.directory).exists()) sources.directory.clear();
+  const std::vector<std::string> mistakes = agent::find_mistakes(sources, templates::check_source);
+  if (mistakes.empty()) return {};
+  return invalid_argument(fmt::format(
+      "{}; correct it and upgrade again (--check-config lists all errors)", mistakes.front()));
 }
 
 void check_files(const Options& options, config::Mistakes* mistakes) {

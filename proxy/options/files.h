@@ -13,4 +13,8 @@ void check_files(const Options& options, config::Mistakes* mistakes);
 // proxy whose certificate is not for clients.
 void check_certificate_usages(const Options& options, config::Mistakes* mistakes);
 
+// The first error that check_files() finds in the declarations of services and templates. A
+// --services-dir that does not exist is no error here, because it declares nothing.
+Status check_declarations(const Options& options);
+
 }  // namespace gatehouse::proxy

@@ -219,6 +219,29 @@ class Access(FleetCase):
         self.etcd[0].start()
         self.expect(web="drained")
 
+    def test_a_proxy_that_may_not_register_says_so(self):
+        self.enable_auth()
+        problem = "service not registered: a.db: "
+        for flags in ([], ["--user=reader:pw"], ["--user=host:wrong"]):
+            proxy = self.agent(unchecked("db", instance="a"), *flags)
+            code, out, err = self.service(proxy, "add", "web", "--instance=a", "--check=ttl:1h")
+            self.assertEqual((code, out), (1, ""), flags)
+            self.assertRegex(err, "the proxy may not write /skydns/local/cluster/web/a .* --user")
+            self.assertNotIn("web", self.service(proxy, "list")[1])
+            wait_for(lambda proxy=proxy: problem in request(proxy, "GET", "/readyz?verbose").data.decode(), "the problem")
+            code, out, _ = cluster.try_ctl(proxy.endpoint, "doctor", *self.login, program=GATEHOUSECTL)
+            self.assertEqual((code, problem in out), (1, True), out)
+            proxy.stop()
+
+    def test_a_service_is_added_once_the_proxy_may_write_its_key_in_the_namespace(self):
+        self.enable_auth()
+        proxy = self.agent(unchecked("db", instance="a"), "--user=host:pw", "--namespace=/n", "--services-ttl=3s")
+        self.assertIn("may not write /n/skydns/", self.service(proxy, "add", "web", "--check=none")[2])
+        wait_for(lambda: b"[!]service" in request(proxy, "GET", "/readyz?verbose").data, "the problem")
+        self.admin("role grant-permission host readwrite --prefix /n/")
+        self.assertEqual(self.service(proxy, "add", "web", "--check=none")[0], 0)
+        wait_for(lambda: b"[!]" not in request(proxy, "GET", "/readyz?verbose").data, "the end of the problem")
+
     def test_a_withdrawn_service_does_not_hold_up_a_drain(self):
         self.enable_auth()
         api = "/skydns/local/cluster/api/"

@@ -152,6 +152,36 @@ class Upgrade(UpgradeCase):
             self.upgrade()
             load.advance()
 
+    def test_a_rejected_declaration_is_reported_and_fails_the_upgrade(self):
+        users = self.users()
+        directory, source = self.home / "services.d", self.home / "template"
+        self.configure(users, services_dir=str(directory))
+        self.start()
+        revision = created(users, RECORD)
+        source.write_text("{{key.a}}")
+        web = {"name": "web", "instance": "one", "port": 80}
+        template = {"source": str(source), "destination": str(self.home / "out"), "keys": "/app/"}
+
+        def readiness():
+            return cluster.http_get(self.port, "/readyz?verbose")[1].decode()
+
+        for change, reason in (({"services": [web | {"check": {"intervall": "1s"}}]}, "intervall: unknown key"),
+                               ({"templates": [template | {"strict": True}]}, "strict: unknown key")):
+            self.configure(users, services_dir=str(directory), **change)
+            self.assert_upgrade_fails(reason)
+        problem = f"declaration rejected: {self.config}:1"
+        wait_for(lambda: f"[!]{problem}\n" in readiness(), "the problem")
+        code, out, _ = cluster.try_ctl(f"127.0.0.1:{self.port}", "doctor", "--user=root:secret", program=cluster.GATEHOUSECTL)
+        self.assertEqual((code, problem in out), (1, True), out)
+
+        self.configure(users, services_dir=str(directory))
+        wait_for(lambda: "[!]" not in readiness(), "the end of the problem")
+        self.upgrade()  # the directory need not exist
+        directory.mkdir()
+        (directory / "db.yaml").write_text("services: [{name: db, prot: 1}]")
+        self.assert_upgrade_fails("db.yaml:1: .*prot: unknown key")
+        self.assertEqual(created(users, RECORD), revision)
+
     def test_waits_for_the_mirrors(self):
         users = self.users()
         self.configure(users)

@@ -68,6 +68,10 @@ class LocalServices {
   void verify() { records_.verify(); }
 
   const std::map<std::string, LocalInstance>& instances() const { return instances_; }
+  // Why an instance that should be registered is not; empty if nothing is known against it.
+  std::string problem(const LocalInstance& instance) const {
+    return records_.problem(instance.key);
+  }
   // Whether this process has written a marker beside the record at this key, or may have.
   bool has_marker(const std::string& key) const;
   // Whether a record is on this host's current or previous lease, but no instance has its key.
