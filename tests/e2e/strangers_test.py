@@ -250,7 +250,7 @@ class Strangers(Case):
             self.assertEqual(self.ask(server, "etcd.example", origin, "GET", upgrade), 101)
             self.assertEqual(self.ask(server, "etcd.example", origin, "GET", upgrade | {"User-Agent": FIREFOX}), 421)
             monitor = {"Host": "etcd.example", "User-Agent": "Mozilla/5.0 (compatible; monitor/2.0)"}
-            self.assertEqual(request(server, "GET", "/health", None, monitor).status, 200)
+            self.assertEqual(request(server.daemon, "GET", "/health", None, monitor).status, 200)
 
     def test_the_own_page_is_told_which_header_its_reverse_proxy_lacks(self):
         without_tls = {"User-Agent": FIREFOX, "Origin": "http://front.example", "Content-Type": "application/json"}
@@ -259,17 +259,18 @@ class Strangers(Case):
             for page, status, name, value in ((without_tls, 403, "X-Forwarded-Host", "front.example"),
                                               (with_tls, 421, "X-Forwarded-For", "192.0.2.1")):
                 for connection in ({}, {"Connection": "close"}):
-                    refused = request(server, "POST", "/v3/kv/put", {"key": b64("page")}, page | connection)
+                    refused = request(server.daemon, "POST", "/v3/kv/put", {"key": b64("page")}, page | connection)
                     self.assertEqual((refused.status, name in refused.data.decode()), (status, True), refused.data)
-                self.assertEqual(request(server, "POST", "/v3/kv/put", {"key": b64("page")}, page | {name: value}).status, 200)
+                accepted = request(server.daemon, "POST", "/v3/kv/put", {"key": b64("page")}, page | {name: value})
+                self.assertEqual(accepted.status, 200)
 
     def test_another_site_may_link_to_a_key_but_not_embed_it(self):
         navigation = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate"}
         for server in self.each():
-            request(server, "PUT", "/v3/key?key=there", "1")
+            request(server.daemon, "PUT", "/v3/key?key=there", "1")
             for destination, statuses in (("document", [200, 404]), ("object", [403, 403]), ("iframe", [403, 403])):
                 headers = navigation | {"Sec-Fetch-Dest": destination}
-                found = [request(server, "GET", f"/v3/key?key={key}", None, headers).status for key in ("there", "absent")]
+                found = [request(server.daemon, "GET", f"/v3/key?key={key}", None, headers).status for key in ("there", "no")]
                 self.assertEqual(found, statuses, destination)
 
     def test_revoked_certificates_on_both_ports(self):
