@@ -317,7 +317,7 @@ std::string ServiceListing::json() const {
     write_names(json, "lost_hosts", lost_hosts(listed));
     write_names(json, "unserved", unserved(listed));
   }
-  if (std::ranges::count(filter_.states, "all") > 0 && !unlisted_.contains("lost")) {
+  if (filter_.names("all") && !unlisted_.contains("lost")) {
     json.key("hosts").begin_array();
     for (const ListedHost& host : hosts()) write_host(json, host);
     json.end_array();
