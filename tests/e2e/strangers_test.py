@@ -246,9 +246,9 @@ class Strangers(Case):
         upgrade = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
                    "Sec-WebSocket-Key": "A" * 22 + "=="}
         for server in self.each():
-            origin = f"http://etcd.example:{server.port}"  # as Python's websocket-client sends it
-            self.assertEqual(self.ask(server, "etcd.example", origin, "GET", upgrade), 101)
-            self.assertEqual(self.ask(server, "etcd.example", origin, "GET", upgrade | {"User-Agent": FIREFOX}), 421)
+            library = upgrade | {"Host": "etcd.example", "Origin": "http://etcd.example"}  # as Python's websocket-client
+            self.assertEqual(request(server.daemon, "GET", "/v3/watch", None, library).status, 101)
+            self.assertEqual(request(server.daemon, "GET", "/v3/watch", None, library | {"User-Agent": FIREFOX}).status, 421)
             monitor = {"Host": "etcd.example", "User-Agent": "Mozilla/5.0 (compatible; monitor/2.0)"}
             self.assertEqual(request(server.daemon, "GET", "/health", None, monitor).status, 200)
 
