@@ -98,6 +98,14 @@ class Header(UiCase):
     def test_refused_requests_are_not_repeated_in_front_of_etcd(self) -> None:
         self.check_refusals(self.enterContext(cluster.EtcdCluster(1, kind=cluster.ETCD_37, flags=["--bcrypt-cost=4"])))
 
+    def test_a_refusal_as_another_origin_shows_its_remedy(self) -> None:
+        foreign = {"origin": "http://front.test"}  # as behind a reverse proxy that rewrites the host
+        page = self.open(self.proxy_for(self.members()).port)
+        page.page.route("**/v3/lease/leases", lambda route: route.fulfill(response=route.fetch(headers=foreign)))
+        page.go("keys")
+        page.page.click("#list-leases")
+        page.wait_for_part("#leases-note", "must set X-Forwarded-Host")
+
     def test_a_denial_by_the_proxy_is_no_reason_to_sign_in(self) -> None:
         page = self.open(self.proxy_for(self.members()).port)
         page.page.route("**/v3/lease/leases", lambda route: route.fulfill(status=403, json={"code": 7, "message": "not on this route"}))

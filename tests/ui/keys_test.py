@@ -324,7 +324,7 @@ class Keys(UiCase):
         self.save(page)
         self.assertEqual((self.value("/team/a/k"), self.pair("/team/a/k")["lease"], page.errors), ("new", "7", []))
         page.page.click("#list-leases")
-        page.wait_for_text("#leases-note", "this proxy serves one namespace")
+        page.wait_for_part("#leases-note", "this proxy serves one namespace")
         self.assertFalse(page.page.is_visible("#who"))
         self.assertEqual(urllib.parse.urlsplit(page.page.url).path, "/etcd/ui/keys")
         post(self.port, "/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 255})

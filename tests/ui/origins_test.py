@@ -125,6 +125,17 @@ class Origins(AuthCase):
             self.assertEqual(page.evaluate(CALL, [rebound, lines, BODY]), [])
             self.assertEqual(page.goto(f"{own}/v3/key?key=/k").status, 404, "nothing was written")
 
+    def test_another_site_may_link_to_the_server_but_not_embed_it(self) -> None:
+        url = f"http://{self.users(enabled=False).member.endpoint}/v3/key?key=/k"
+        page = self.chromium.new_page()
+        for markup, status in ((f'<object data="{url}"></object>', 403), (f'<iframe src="{url}"></iframe>', 403),
+                               (f'<a href="{url}">key</a>', 404)):
+            page.goto(self.site)
+            with page.expect_response(url) as response:
+                page.set_content(markup)
+                page.evaluate("document.querySelector('a')?.click()")
+            self.assertEqual(response.value.status, status, markup)
+
 
 if __name__ == "__main__":
     CHROMIUM = browser.find()
