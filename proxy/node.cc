@@ -12,6 +12,7 @@
 #include "common/tls/faults.h"
 #include "common/tls/file_metrics.h"
 #include "proxy/greeting.h"
+#include "proxy/options/files.h"
 #include "proxy/settings.h"
 
 namespace gatehouse::proxy {
@@ -91,6 +92,8 @@ Node::~Node() {
 }
 
 Status Node::load() {
+  // A first start serves the valid declarations. In an upgrade, the old process may have them all.
+  if (process_.has_predecessor) GATEHOUSE_RETURN_IF_ERROR(check_declarations(options_));
   Result<Routes> routes = load_routes(options_, process_, files_);
   if (!routes.ok()) return routes.status();
   routes_ = *std::move(routes);
@@ -150,6 +153,7 @@ void Node::create_agent() {
   loop::EventLoop& first = (*threads_)[0];
   agent::AgentOptions options = agent_options(options_);
   options.failing_files = &process_.failing_files;
+  options.problems = &process_.host_problems;
   options.member_tls = routes_.back()->member_tls.get();
   host_cluster_.emplace(routers_->first().members(routes_.size() - 1));
   agent_ =

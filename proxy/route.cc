@@ -99,10 +99,11 @@ const char* cause_of_denial(const Shared& shared) {
                                            : "the proxy's --user cannot sign in";
 }
 
-// Anyone may read these, so they name only configured prefixes and files, as the metrics do. DNS
-// reports on its own mirror.
+// Anyone may read these, so they name only configured prefixes, files and services, as the metrics
+// do. DNS reports on its own mirror.
 std::vector<std::string> other_problems(const Shared& shared) {
   std::vector<std::string> problems;
+  if (shared.name.empty()) problems = shared.process.host_problems.lines();
   for (const std::string& file : shared.process.failing_files.all()) {
     if (shared.name.empty()) problems.push_back("file " + file + " is not current");
   }
@@ -289,8 +290,9 @@ std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStr
   if (!options_.host_services) return nullptr;
   const bool anonymous = !shared_.account && !shared_.voucher;
   return agent::start_api(
-      stream, {loop_, local(), *shared_.process.declarations, shared_.process.agent,
-               *options_.host_services, anonymous ? agent::Trust::kInOutage : agent::Trust::kNone});
+      stream, {loop_, local(), as_proxy_, *shared_.process.declarations, shared_.process.agent,
+               *options_.host_services, options_.key_namespace,
+               anonymous ? agent::Trust::kInOutage : agent::Trust::kNone});
 }
 
 std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& stream) {
@@ -299,8 +301,9 @@ std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& st
   services.prefix.insert(0, options_.key_namespace);
   const http::RequestHead& head = stream.request();
   if (web::path_of(head).starts_with("/local/")) {
-    return agent::start_api(stream, {loop_, as_proxy_, *shared_.process.declarations,
-                                     shared_.process.agent, services, agent::Trust::kAlways});
+    return agent::start_api(
+        stream, {loop_, as_proxy_, as_proxy_, *shared_.process.declarations, shared_.process.agent,
+                 *options_.host_services, options_.key_namespace, agent::Trust::kAlways});
   }
   if (web::path_of(head) == "/debug/services") {
     return shared_.process.pages.start(stream, loop_, [](std::string_view) { return true; });

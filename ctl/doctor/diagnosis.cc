@@ -240,6 +240,14 @@ class Diagnosis {
         problem("proxy", proxy.endpoint + ": " + file,
                 "see /debug/templates or the proxy's log for the step that fails");
       }
+      for (const std::string& declaration : proxy.problems.declarations) {
+        problem("proxy", proxy.endpoint + ": " + declaration,
+                "correct that file; gatehousectl service list on its host shows the error");
+      }
+      for (const std::string& service : proxy.problems.services) {
+        problem("proxy", proxy.endpoint + ": " + service,
+                "remove that cause; the proxy keeps trying");
+      }
       if (!proxy.problems.user.empty()) {
         problem("proxy", proxy.endpoint + ": " + proxy.problems.user,
                 "correct the proxy's --user and its password, or create that user");

@@ -138,14 +138,16 @@ OURS = {
 }
 
 _SNAPSHOT = "a snapshot would show what is outside of the namespace"
+_LEASES = "the list of leases would show those of other namespaces"
 
 NAMESPACE = {
     "grpc": [_any(_SNAPSHOT, "snapshot ends", "(code|message)"),
              _any(_SNAPSHOT, "snapshot's checksum is right", "value"),
+             _any(_LEASES, "leases, (none|by expiry)"),
              Allowed("a request is larger by its prefix", r"put of \d+ KiB", "message",
                      re.compile("grpc: received message larger.*"), re.compile("grpc: received message larger.*"))],
-    "etcdctl": [_any(_SNAPSHOT, "etcdctl snapshot .*", "(exit|stdout|stderr)")],
-    "rest": [_any(_SNAPSHOT, "POST /v3/maintenance/snapshot .*")],
+    "etcdctl": [_any(_SNAPSHOT, "etcdctl snapshot .*", "(exit|stdout|stderr)"), _any(_LEASES, "etcdctl lease list")],
+    "rest": [_any(_SNAPSHOT, "POST /v3/maintenance/snapshot .*"), _any(_LEASES, r"POST /v3\w*/(kv/)?lease/leases .*")],
 }
 
 MIRROR_OF_34 = {"grpc": [*_PROGRESS, _any("a mirror streams ranges before members that cannot", "range stream.*")]}

@@ -1,5 +1,7 @@
 #include "proxy/host/declarations/declaration.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
 #include <set>
@@ -77,6 +79,17 @@ Status check_keep_time(const Value& value) {
   const std::chrono::seconds longest(etcd::LiveRecord::kMaxKeepS);
   if (given >= std::chrono::seconds(1) && given <= longest) return Status();
   return invalid_argument("must be from 1s to 24h, with a unit");
+}
+
+// Prometheus gets an instance's tags joined with commas. Saved declarations are exempt, because
+// earlier releases accepted any tag.
+Status check_declared_tags(const Settings& entry, bool saved) {
+  for (const std::string& tag : entry.list("tags")) {
+    if (saved || !tag.contains(',')) continue;
+    return invalid_argument(
+        fmt::format("tags: \"{}\" contains a comma; list each tag separately", tag));
+  }
+  return Status();
 }
 
 std::vector<config::Option> service_fields() {
@@ -178,6 +191,7 @@ Result<Declaration> parse_declaration(const std::string& source, const std::stri
     entry = config::load_text(schema, source, migrate_saved_declarations(text), invalid);
   }
   if (!entry.ok()) return entry.status();
+  GATEHOUSE_RETURN_IF_ERROR(check_declared_tags(*entry, saved));
   return declaration_of(*entry, host_name, /*of_root=*/false);
 }
 
@@ -232,9 +246,11 @@ Result<DeclaredFile> parse_declarations(const std::string& path, const env::Whol
     if (entry.is_set("remove-after")) {
       return invalid_argument("remove-after applies only to services that are added at run time");
     }
+    GATEHOUSE_RETURN_IF_ERROR(check_declared_tags(entry, saved));
     return declaration_of(entry, host_name, trusted);
   };
-  const auto rendered = [&](const Settings& entry) {
+  const auto rendered = [&](const Settings& entry) -> Result<TemplateDeclaration> {
+    GATEHOUSE_RETURN_IF_ERROR(check_declared_tags(entry, saved));
     return trusted ? template_of(entry) : needs_root("a template");
   };
   DeclaredFile file;

@@ -260,6 +260,7 @@ TEST_F(DeclarationTest, WhatIsRefusedWhenPostedStillLoadsIfItWasSaved) {
   for (const auto& [text, error] : std::vector<std::pair<std::string, std::string>>{
            {R"({"name": "a", "port": 1, "keep_if_lost": "bad"})", "keep-if-lost: invalid value"},
            {"{name: a, port: 1, remove_after: 5}", "remove-after: invalid value"},
+           {"{name: !ENV a, port: 1}", "name: YAML tags are not supported"},
            {"{name: a, port: 1}\n---\n{name: b}", "more than one document"},
            {"name: a\nport: 1\ncheck:\n\trise: 2\n", "line 4 is indented with tabs"},
        }) {
@@ -289,6 +290,17 @@ templates: [{source: /a, destination: /b, services: a, tags: ["eu,metrics"]}])";
               ElementsAre("F:1: services: " + error, "F:2: templates: " + error));
   EXPECT_THAT(parse(true).mistakes, IsEmpty());
   EXPECT_THAT(parse(true).entries.at(0).service.tags, ElementsAre("x", "eu,metrics"));
+}
+
+TEST_F(DeclarationTest, AYamlTagRejectsItsServiceExceptInASavedCopy) {
+  const env::WholeFile file{.bytes = "services:\n- {name: !ENV a, port: 1}\n- {name: b, port: 1}"};
+  read(file.bytes);
+  EXPECT_THAT(mistakes_, ElementsAre(::testing::HasSubstr("services[0].name: YAML tags")));
+  EXPECT_THAT(places_, ElementsAre("F:3"));
+  const Result<DeclaredFile> saved = parse_declarations("F", file, "h", /*has_options=*/false,
+                                                        /*dry_run=*/false, /*saved=*/true);
+  ASSERT_TRUE(saved.ok());
+  EXPECT_EQ(saved->entries.size(), 2U);
 }
 
 TEST_F(DeclarationTest, AnInvalidCheckRejectsOnlyItsService) {
