@@ -114,7 +114,7 @@ class MemberWatches final : private rpc::ClientHandler {
   // Continues a watcher that has been sent all events below `next` of this history and cluster.
   // An ID of 0 is unknown. The cluster is known to have had the revision `reached`.
   void take_over(const WatchCreate& request, int64_t id, int64_t next, uint64_t history_id,
-                 uint64_t cluster_id, int64_t reached = 0);
+                 uint64_t cluster_id, int64_t reached);
   // Whether the member has accepted the watcher, and no request or response is in flight for it.
   bool movable(int64_t id) const;
   // Cancels the watcher without notifying the client. Requires movable().

@@ -258,7 +258,8 @@ void WatchSequencer::on_left(mirror::Watcher& watcher) {
     slot.watcher.reset();
     slot.check.reset();
     const auto mirror = std::exchange(slot.mirror, nullptr);
-    members_.take_over(slot.request, id, next, mirror->history_id(), mirror->cluster_id());
+    members_.take_over(slot.request, id, next, mirror->history_id(), mirror->cluster_id(),
+                       mirror->store.revision());
     return on_advanced();
   }
   const int64_t oldest = slot.mirror->store.oldest();
