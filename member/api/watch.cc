@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "common/base/check.h"
 #include "common/base/client_memory.h"
@@ -84,7 +83,7 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
   }
   bool open() const { return stream_.has_value(); }
 
-  // Ends what may not continue at this access version.
+  // Ends the stream unless all its watchers may continue at this access version.
   void review_access(uint64_t version) {
     if (!stream_ || stream_->watchers() == 0) return;
     etcd::AccessGrant grant = grant_;
@@ -94,13 +93,12 @@ class WatchCall final : public rpc::ServerHandler, private watch::WatchSink {
       if (grant.user.empty()) {
         return finish(unavailable("gatehouse: authentication was enabled; watch again"));
       }
-      std::vector<int64_t> lost;
+      // Several clients ignore the cancellation of a watcher, but all notice the end of its stream.
       for (const auto& [id, watcher] : stream_->all()) {
         if (!service_.context_.may_continue(grant, watcher->range->key, watcher->range->end)) {
-          lost.push_back(id);
+          return finish(unavailable("gatehouse: the user's permissions changed; watch again"));
         }
       }
-      for (const int64_t id : lost) stream_->cancel(id, etcd::kPermissionLost);
     }
     set_grant({version, std::move(grant.user)});
   }

@@ -7,9 +7,9 @@
 // client gets a frame (member/watch/stream.h).
 //
 // Unlike etcd, a member checks all watchers again after each change of users, roles or `auth
-// enable`, before any later event. A watcher whose user may no longer read its range is canceled.
-// The token is not checked again, so its expiry cancels nothing. A stream that began without a user
-// ends with Unavailable, after which a client that has credentials logs in and resumes.
+// enable`, before any later event. The stream ends with Unavailable if it began without a user, or
+// if its user may no longer read the range of one of its watchers. The client then logs in and
+// resumes what it may still read. The token is not checked again, so its expiry ends nothing.
 #pragma once
 
 #include <cstdint>

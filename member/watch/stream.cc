@@ -98,12 +98,12 @@ void WatchStream::refuse(std::string_view reason) {
       {.revision = group_.store_revision(), .created = true, .canceled = true, .reason = reason});
 }
 
-void WatchStream::cancel(int64_t watch_id, std::string_view reason) {
+void WatchStream::cancel(int64_t watch_id) {
   const auto found = watchers_.find(watch_id);
   if (found == watchers_.end()) return;
   drop(*found->second);
   const int64_t revision = group_.store_revision();
-  send_control({.watch_id = watch_id, .revision = revision, .canceled = true, .reason = reason});
+  send_control({.watch_id = watch_id, .revision = revision, .canceled = true});
 }
 
 void WatchStream::cancel_compacted(Watcher& watcher, int64_t compacted) {

@@ -50,7 +50,7 @@ class WatchStream {
   // Sends a frame that is both created and cancelled, for no watcher.
   void refuse(std::string_view reason);
   // Unknown ids: nothing.
-  void cancel(int64_t watch_id, std::string_view reason = {});
+  void cancel(int64_t watch_id);
   // One progress frame with watch_id -1 when all watchers have had all that the store had at the
   // request and none begins in the future; else, or without any watcher, nothing. Where batches are
   // still on their way to this loop the answer comes right after them, one for all requests till

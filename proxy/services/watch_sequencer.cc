@@ -231,19 +231,13 @@ void WatchSequencer::remove(int64_t id, bool was_queued) {
     queue_.push_back({.kind = Queued::Kind::kForwarded});
     return members_.cancel(id);
   }
-  remove_mirrored(id);
-}
-
-void WatchSequencer::remove_mirrored(int64_t id, std::string_view reason) {
-  const auto found = slots_.find(id);
-  const Slot& slot = found->second;
   const mirror::Mirror& mirror = *slot.mirror;
   slot.watcher->group->remove(*slot.watcher);
   --mirrored_;
   slots_.erase(found);
   const int64_t revision = std::max(mirror.store.revision(), host_.floor());
-  send(etcd::encode_control(
-      mirror.header(), {.watch_id = id, .revision = revision, .canceled = true, .reason = reason}));
+  send(etcd::encode_control(mirror.header(),
+                            {.watch_id = id, .revision = revision, .canceled = true}));
 }
 
 // ---- Moves between a mirror and the member

@@ -191,7 +191,6 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void submit(const Queued& request);
   void run(const Queued& request, bool was_queued);
   void remove(int64_t id, bool was_queued);
-  void remove_mirrored(int64_t id, std::string_view reason = {});
   void move_to_member(Slot& slot);
   // Returns the new slot's ID. If the requested one is taken, refuses the request with `header`.
   std::optional<int64_t> new_slot(const WatchCreate& request, const etcd::ResponseHeader& header);

@@ -1,4 +1,4 @@
-// WatchSequencer's part in canceling the watchers of mirrors whose users have lost the permission.
+// WatchSequencer's part in ending the stream once its user may not read what a mirror sends it.
 #include <algorithm>
 
 #include "proxy/services/watch_sequencer.h"
@@ -69,8 +69,8 @@ void WatchSequencer::on_checked(int64_t id, GrantChecks::Outcome outcome, uint64
       set_grant(slot, {version, slot.grant.user});
       return resume_timer_.arm(0);
     case GrantChecks::Outcome::kLost:
-      remove_mirrored(id, etcd::kPermissionLost);
-      return on_advanced();
+      send_resume_points();
+      return finish(unavailable("gatehouse-proxy: the user's permissions changed; watch again"));
     case GrantChecks::Outcome::kUnanswered:
       if (!review_timer_.armed()) review_timer_.arm(kReviewRetryMs);
       return;

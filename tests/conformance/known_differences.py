@@ -113,12 +113,14 @@ FROM_34["rest"] = [
 
 _PATCH = Allowed("ours reports the patch release that 0.2.0 reported", ".*", r"(.*\.)?(version|etcdserver)",
                  re.compile(r"3\.7\.\d+"), "3.7.1")
+_REVOKED = "a watch stream ends when its user loses the permission; etcd goes on sending it events"
 
 OURS = {
     "grpc": [
         _PATCH,
-        _any("a watcher whose user has lost the permission is canceled; etcd goes on sending it events",
-             "watch after the revocation", r"response\.(events|canceled|cancel_reason)"),
+        Allowed(_REVOKED, "watch after the revocation", "code", "OK", "UNAVAILABLE"),
+        Allowed(_REVOKED, "watch after the revocation", "message", ABSENT, ""),
+        Allowed(_REVOKED, "watch after the revocation", "response.*", ..., ABSENT),
     ],
     "etcdctl": [_PATCH],
     "quota": [_PATCH],

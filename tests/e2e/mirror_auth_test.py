@@ -223,15 +223,19 @@ class MirrorAuth:
         watch.ask_progress()
         answer = watch.receive()
         self.assertEqual((answer.watch_id, answer.revision), (-1, revision))
-        # As at the member: etcd lets an open watch continue, and ours cancels it.
+        # As at the member: etcd lets an open watch continue, and ours ends its stream.
         direct = self.member.watch(alice)
         self.assertFalse(direct.create("/a/", "/a0").canceled)
         self.root.call(AUTH + "UserRevokeRole", message(f1="alice", f2="reader"))
         self.root.put("/a/1", "later")
-        theirs, ours = ((each.canceled, each.reason, len(each.events)) for each in (direct.receive(), watch.receive()))
-        self.assertEqual(ours, theirs)
-        self.assertEqual(ours[0], self.KIND == cluster.OURS)
-        self.assertTrue(watch.create("/a/", "/a0").canceled)
+        for each in (direct, watch):
+            while (answer := each.receive()) and not answer.events:  # a proxy first sends the points at which to resume
+                self.assertFalse(answer.canceled)
+            if self.KIND == cluster.OURS:
+                self.assertEqual((answer, each.stream.error.code()), (None, grpc.StatusCode.UNAVAILABLE))
+            else:
+                self.assertEqual([kv.value for _, kv, _ in answer.events], [b"later"])
+        self.assertTrue((proxy.watch(alice) if self.KIND == cluster.OURS else watch).create("/a/", "/a0").canceled)
 
     def test_authentication_is_switched_on_and_off(self):
         self.start_cluster()

@@ -56,10 +56,16 @@ class RevokedWatches(AuthCase):
         for watch in watches:
             self.assertEqual([kv.value for _, kv, _ in watch.events(1)], [value.encode()])
 
-    def assert_canceled(self, watches):
+    def assert_ended(self, watches):
         for watch in watches:
-            answer = watch.receive()
-            self.assertEqual((answer.canceled, answer.reason, answer.events), (True, DENIED, []))
+            while answer := watch.receive():  # a proxy first sends the point at which to resume
+                self.assertEqual((answer.canceled, answer.events), (False, []))
+            self.assertEqual(watch.stream.error.code(), Code.UNAVAILABLE)
+
+    def assert_ended_over_http(self, messages):
+        while "error" not in (message := next(messages)):
+            self.assertEqual(list(message["result"].keys() - {"watch_id"}), ["header"])
+        self.assertEqual(message["error"]["code"], Code.UNAVAILABLE.value[0])
 
     def test_every_way_to_lose_a_permission(self):
         def replace_user(name):
@@ -80,14 +86,31 @@ class RevokedWatches(AuthCase):
                 watches = self.watches(self.admin.login(name))
                 change(name)
                 self.admin.put(KEY, name)
-                self.assert_canceled(watches)
+                self.assert_ended(watches)
                 self.assert_events(bystanders, name)
 
-    def test_a_watcher_is_canceled_even_if_nothing_is_written(self):
+    def test_a_stream_ends_even_if_nothing_is_written(self):
         self.start()
         watches = self.watches(self.admin.login("former"))
         self.admin.as_root("auth/user/delete", name="former")
-        self.assert_canceled(watches)
+        self.assert_ended(watches)
+
+    def test_a_user_who_moves_to_another_role_resumes_without_a_gap(self):
+        self.start()
+        self.add_user("successor")
+        watches = self.watches(self.admin.login("former"))
+        self.admin.as_root("auth/user/revoke", name="former", role="app")
+        self.admin.put(KEY, "between")
+        self.assert_ended(watches)
+        token = self.admin.login("former")
+        clients = [self.client(server.endpoint, token) for server in self.servers]
+        self.assertEqual({client.watch().create(KEY).reason for client in clients}, {DENIED})
+        self.admin.as_root("auth/user/grant", user="former", role="successor")
+        for client in clients:
+            start = client.range(KEY).revision
+            watch = client.watch()
+            self.assertFalse(watch.create(KEY, start=start).canceled)
+            self.assert_events([watch], "between")
 
     def test_a_watcher_outlives_its_token(self):
         key = self.scratch() / "key"
@@ -102,17 +125,14 @@ class RevokedWatches(AuthCase):
             self.assert_events(watches, "later")
             self.admin.as_root("auth/user/revoke", name="former", role="app")
             self.admin.put(KEY, "secret")
-            self.assert_canceled(watches)
+            self.assert_ended(watches)
 
     def test_authentication_enabled_under_anonymous_watchers(self):
         self.start(enabled=False)
         watches = self.watches({})
         self.admin.switch(True)
         self.admin.put(KEY, "secret")
-        for watch in watches:
-            while answer := watch.receive():  # a proxy first sends the point at which to resume
-                self.assertEqual(answer.events, [])
-            self.assertEqual(watch.stream.error.code(), Code.UNAVAILABLE)
+        self.assert_ended(watches)
 
     def http_stream(self, server, token, path, body=None):
         connection = http.client.HTTPConnection(server.endpoint, timeout=support.CALL_TIMEOUT_S)
@@ -127,14 +147,14 @@ class RevokedWatches(AuthCase):
         token = self.admin.login("former")
         token["accept"] = "text/event-stream"
         requests = [f"/v3/watch?key={KEY}"], ["/v3/watch", {"create_request": {"key": b64(KEY)}}]
-        streams = [(json.loads(line[line.index(b"{"):])["result"] for line in self.http_stream(server, token, *request) if b"{" in line)
+        streams = [(json.loads(line[line.index(b"{"):]) for line in self.http_stream(server, token, *request) if b"{" in line)
                    for server in self.servers for request in requests]
         for stream in streams:
-            self.assertTrue(next(stream)["created"])
+            self.assertTrue(next(stream)["result"]["created"])
         self.admin.as_root("auth/user/delete", name="former")
         self.admin.put(KEY, "secret")
         for stream in streams:
-            self.assertEqual(next(stream).get("cancel_reason"), DENIED)
+            self.assert_ended_over_http(stream)
 
     def test_websocket_watches(self):
         self.start()
@@ -147,7 +167,7 @@ class RevokedWatches(AuthCase):
         self.admin.as_root("auth/user/delete", name="former")
         self.admin.put(KEY, "secret")
         for socket in sockets:
-            self.assertEqual(json.loads(socket.receive_text())["result"].get("cancel_reason"), DENIED)
+            self.assert_ended_over_http(map(json.loads, iter(socket.receive_text, None)))
 
     def test_v2_waits_do_not_share_the_fate_of_other_users(self):
         self.start()

@@ -84,14 +84,18 @@ void revoke_under_watcher(Session& session, Stub& auth, const std::string& alice
   pb::PutRequest put;
   put.set_key("foo");
   session.call("put after the revocation", *kv, &pb::KV::Stub::Put, put);
-  if (watching && stream->Read(&response)) {
-    response.clear_header();  // a cancellation may precede or follow the put
+  bool open = watching;
+  while (open && response.events().empty()) open = stream->Read(&response);
+  if (open) {
+    response.clear_header();
     session.record("watch after the revocation", grpc::Status::OK, &response);
   }
-  context->TryCancel();
+  if (open || !watching) context->TryCancel();
   while (stream->Read(&response)) {
   }
-  stream->Finish();
+  // Members and proxies word the error differently.
+  const grpc::Status ended(stream->Finish().error_code(), "");
+  if (watching && !open) session.record("watch after the revocation", ended);
   pb::AuthUserGrantRoleRequest grant;
   grant.set_user("alice");
   grant.set_role("reader");

@@ -104,16 +104,20 @@ TEST_F(WatchServiceTest, CredentialsThatWereIgnoredCountOnceAuthenticationIsEnab
   EXPECT_NE(call.stream.sent.find("secret"), std::string::npos);
 }
 
-TEST_F(WatchServiceTest, OnlyTheWatcherThatLostItsPermissionIsCanceledBeforeTheNextEvent) {
+TEST_F(WatchServiceTest, OnlyTheStreamThatLostAPermissionEndsBeforeTheNextEvent) {
   version = etcd::access_version(1, true);
   user = "alice";
   Call call;
   call.stream.head.headers.add(etcd::kAskGrantKey, "true");
   start(call);
-  call.create("lost");
   call.create("kept");
+  Call losing;
+  start(losing);
+  losing.create("kept");
+  losing.create("lost");
+  ASSERT_EQ(losing.frames().size(), 2U);
   auto frames = call.frames();
-  ASSERT_EQ(frames.size(), 3U);
+  ASSERT_EQ(frames.size(), 2U);
   EXPECT_EQ(etcd::decode_grant(frames[0].cancel_reason()), (etcd::AccessGrant{version, "alice"}));
 
   user.clear();  // the token has expired
@@ -124,29 +128,28 @@ TEST_F(WatchServiceTest, OnlyTheWatcherThatLostItsPermissionIsCanceledBeforeTheN
   rig.publish();
   rig.sim.advance(1);
   frames = call.frames();
-  ASSERT_EQ(frames.size(), 3U);
-  EXPECT_TRUE(frames[0].canceled() && frames[0].watch_id() == 0);
-  EXPECT_EQ(frames[0].cancel_reason(), etcd::kPermissionLost);
-  EXPECT_EQ(frames[1].watch_id(), etcd::kGrantWatchId);
-  EXPECT_EQ(etcd::decode_grant(frames[1].cancel_reason()), (etcd::AccessGrant{version, "alice"}));
-  EXPECT_EQ(frames[2].events(0).kv().key(), "kept");
+  ASSERT_EQ(frames.size(), 2U);
+  EXPECT_EQ(frames[0].watch_id(), etcd::kGrantWatchId);
+  EXPECT_EQ(etcd::decode_grant(frames[0].cancel_reason()), (etcd::AccessGrant{version, "alice"}));
+  EXPECT_EQ(frames[1].events(0).kv().key(), "kept");
+  EXPECT_TRUE(losing.frames().empty());
+  EXPECT_EQ(losing.stream.grpc_status(), "14");
 }
 
-TEST_F(WatchServiceTest, AnIdleOrLaggingWatcherIsCanceledToo) {
+TEST_F(WatchServiceTest, TheStreamOfAnIdleOrLaggingWatcherEndsToo) {
   version = etcd::access_version(1, true);
   user = "alice";
   rig.store.put("lagging", "secret");
   rig.publish();
-  Call call;
-  start(call);
   for (const std::string key : {"idle", "lagging"}) {
+    Call call;
+    start(call);
     call.create(key, "", key == "idle" ? 0 : 1);
     revoked_key = key;
     version += 2;
     rig.sim.advance(500);
-    const auto frames = call.frames();
-    ASSERT_EQ(frames.size(), 2U) << key;
-    EXPECT_TRUE(frames[1].canceled()) << key;
+    EXPECT_EQ(call.frames().size(), 1U) << key;
+    EXPECT_EQ(call.stream.grpc_status(), "14") << key;
   }
 }
 
