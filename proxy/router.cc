@@ -26,6 +26,8 @@ namespace gatehouse::proxy {
 
 namespace {
 
+constexpr uint64_t kMemberTlsCheckMs = 5'000;  // as for the listeners' files
+
 std::unique_ptr<http::StreamHandler> refuse(http::ServerStream& stream, const Status& status,
                                             web::Answer answer) {
   if (rpc::Server::is_grpc(stream.request())) return rpc::Server::refuse(stream, status);
@@ -62,6 +64,22 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
   }
   process.health.add_to(own_);
   lasting_.watch_over(own_, etcd::is_lasting_method);
+  const auto dials_tls = [](const auto& shared) { return shared->member_tls != nullptr; };
+  if (index == 0 && std::ranges::any_of(routes, dials_tls)) {
+    member_tls_timer_.emplace(loop, [this, &routes] { check_member_tls(routes); });
+    member_tls_timer_->arm(kMemberTlsCheckMs);
+  }
+}
+
+// A connection can last for months without another dial, and must end when its CA is removed.
+void Router::check_member_tls(const Routes& routes) {
+  for (const auto& shared : routes) {
+    if (shared->member_tls == nullptr) continue;
+    // They log their own errors.
+    static_cast<void>(shared->member_tls->fresh());
+    static_cast<void>(shared->member_http_tls->fresh());
+  }
+  member_tls_timer_->arm(kMemberTlsCheckMs);
 }
 
 Router::Table Router::make_table() {

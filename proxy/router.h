@@ -88,6 +88,7 @@ class Router {
   // The route is null only for rows that are served `without_cluster`.
   using Table = etcd::HttpRoutes<Route*>;
   Table make_table();
+  void check_member_tls(const Routes& routes);
 
   std::unique_ptr<http::StreamHandler> dispatch(http::ServerStream& stream,
                                                 const Entrance& entrance);
@@ -117,6 +118,7 @@ class Router {
   const metrics::Counter unrouted_;
   const Table table_ = make_table();
   web::Compressor compressor_;
+  std::optional<env::Timer> member_tls_timer_;  // on the first loop, if a route dials with TLS
 };
 
 }  // namespace gatehouse::proxy

@@ -20,6 +20,7 @@ struct CertificateInfo {
   std::string subject;  // for messages: "CN=x, O=y"
   std::string issuer;
   std::string issuer_id;     // equal for names that differ only in case or ASN.1 string type
+  std::string public_key;    // in an encoding that the engine chooses
   int64_t not_before_s = 0;  // Unix time
   int64_t not_after_s = 0;
   bool for_servers = false;  // by extended key usage; both are true without that extension

@@ -21,7 +21,7 @@ struct Credentials {
   // Null: the engine's default. That is the system store for OpenSSL, and nothing for mbed TLS.
   std::shared_ptr<const CertificateSet> trusted;
   std::vector<std::shared_ptr<const RevocationList>> revoked;
-  // Follows `revoked` through later reloads. Null without a CRL that can be reloaded.
+  // Follows `trusted` and `revoked` through later reloads. Null if neither can be reloaded.
   std::shared_ptr<Revocations> latest_revoked;
   // Also send those trusted certificates that continue the identity's chain. OpenSSL only.
   bool complete_chain = false;

@@ -112,7 +112,7 @@ Result<bool> ReloadingContext::load_all() const {
   for (Part& part : parts_) {
     part.detect_change();
     GATEHOUSE_RETURN_IF_ERROR(load(part.source, credentials));
-    if (part.source.kind == CredentialSource::Kind::kRevoked) {
+    if (part.source.kind != CredentialSource::Kind::kIdentity && !part.source.file.empty()) {
       credentials.latest_revoked = std::make_shared<Revocations>();
     }
   }
@@ -144,7 +144,9 @@ void ReloadingContext::publish(std::shared_ptr<const Context> context) const {
                         part.result.ok()});
   }
   const Credentials& credentials = context->impl().credentials;
-  if (credentials.latest_revoked) credentials.latest_revoked->replace(credentials.revoked);
+  if (credentials.latest_revoked) {
+    credentials.latest_revoked->replace(credentials.trusted, credentials.revoked);
+  }
   const MutexLock lock(current_mutex_);
   current_.swap(context);
   statuses_.swap(statuses);

@@ -4,6 +4,17 @@
 #include <utility>
 
 namespace gatehouse::tls {
+namespace {
+
+bool has_trust_anchor(const std::vector<CertificateId>& chain, const CertificateSet& trusted) {
+  return std::ranges::any_of(chain, [&](const CertificateId& link) {
+    return std::ranges::any_of(trusted.certificates, [&](const CertificateInfo& anchor) {
+      return anchor.public_key == link.public_key && anchor.subject == link.subject;
+    });
+  });
+}
+
+}  // namespace
 
 Status check_revocation(const CertificateId& certificate, const RevocationLists& lists) {
   const bool revoked = std::ranges::any_of(lists, [&](const auto& list) {
@@ -21,7 +32,7 @@ Revocations::Subscription::Subscription(Revocations& revocations, std::vector<Ce
   const MutexLock lock(revocations_.mutex_);
   place_ = revocations_.subscribers_.insert(revocations_.subscribers_.end(),
                                             {std::move(chain), std::move(on_revoked)});
-  // The handshake has used the lists of the time when the connection was accepted.
+  // The handshake has used the CAs and lists of the time when the connection was accepted.
   revocations_.check(*place_);
 }
 
@@ -30,9 +41,11 @@ Revocations::Subscription::~Subscription() {
   revocations_.subscribers_.erase(place_);
 }
 
-void Revocations::replace(const RevocationLists& lists) {
+void Revocations::replace(const std::shared_ptr<const CertificateSet>& trusted,
+                          const RevocationLists& lists) {
   const MutexLock lock(mutex_);
-  if (lists == lists_) return;
+  if (trusted == trusted_ && lists == lists_) return;
+  trusted_ = trusted;
   lists_ = lists;
   for (Subscriber& subscriber : subscribers_) check(subscriber);
 }
@@ -43,6 +56,9 @@ void Revocations::check(Subscriber& subscriber) {
     Status status = check_revocation(certificate, lists_);
     if (!status.ok()) return std::exchange(subscriber.on_revoked, nullptr)(std::move(status));
   }
+  if (trusted_ == nullptr || has_trust_anchor(subscriber.chain, *trusted_)) return;
+  std::exchange(subscriber.on_revoked, nullptr)(
+      Status(StatusCode::kUnauthenticated, "tls: the certificate's CA is no longer trusted"));
 }
 
 }  // namespace gatehouse::tls

@@ -1,5 +1,6 @@
-// Revocations: the current CRLs of a ReloadingContext, and the established sessions to which they
-// apply. Private to common/tls.
+// Revocations: the current CAs and CRLs of a ReloadingContext, and the established sessions to
+// which they apply. A session is revoked if a CRL lists a certificate of its chain, or if none of
+// them is trusted any longer. Private to common/tls.
 //
 // Thread: any.
 #pragma once
@@ -16,10 +17,13 @@
 
 namespace gatehouse::tls {
 
-// What a CRL identifies a certificate by.
 struct CertificateId {
+  // What a CRL identifies a certificate by.
   std::string issuer_id;
   std::string serial_hex;
+  // What identifies a CA, also after its certificate has been renewed.
+  std::string subject;
+  std::string public_key;
 };
 
 using RevocationLists = std::vector<std::shared_ptr<const RevocationList>>;
@@ -34,7 +38,7 @@ class Revocations {
   };
 
  public:
-  // Calls `on_revoked` once if a certificate of the chain is revoked, now or before the
+  // Calls `on_revoked` once if the session with this chain is revoked, now or before the
   // subscription is destroyed. It runs under a lock, on any thread. `revocations` outlives this.
   class Subscription {
    public:
@@ -49,12 +53,14 @@ class Revocations {
     std::list<Subscriber>::iterator place_;
   };
 
-  void replace(const RevocationLists& lists);
+  // `trusted` is null for the engine's default, which never changes.
+  void replace(const std::shared_ptr<const CertificateSet>& trusted, const RevocationLists& lists);
 
  private:
   void check(Subscriber& subscriber) REQUIRES(mutex_);
 
   Mutex mutex_;
+  std::shared_ptr<const CertificateSet> trusted_ GUARDED_BY(mutex_);
   RevocationLists lists_ GUARDED_BY(mutex_);
   std::list<Subscriber> subscribers_ GUARDED_BY(mutex_);
 };

@@ -8,7 +8,8 @@
 namespace gatehouse::tls {
 
 void Verifier::check(const CertificateInfo& certificate, bool leaf) {
-  const CertificateId id{certificate.issuer_id, certificate.names.serial_hex};
+  const CertificateId id{certificate.issuer_id, certificate.names.serial_hex, certificate.subject,
+                         certificate.public_key};
   if (const Status status = check_revocation(id, context_->credentials.revoked); !status.ok()) {
     refuse(Refusal::kRevoked, certificate, status.message());
   }

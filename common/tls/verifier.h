@@ -42,7 +42,7 @@ class Verifier {
   Refusal refusal() const { return refusal_; }
   // The kUnauthenticated error for a chain that is not accepted.
   Status error() const;
-  // The certificates that were checked, if a later CRL can revoke them.
+  // The certificates that were checked, if a reloaded CA file or CRL can revoke them.
   const std::vector<CertificateId>& chain() const { return chain_; }
 
  private:

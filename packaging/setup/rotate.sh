@@ -146,7 +146,7 @@ run_rotate() { # DIR
   3. gatehouse-setup --rotate $dir --step finish" ;;
     finish)
       allow_flags --rotate --step
-      next="Close the old connections, one host at a time: systemctl restart gatehouse-member && gatehouse-proxy upgrade
+      next="Discard the old tokens, one host at a time: systemctl restart gatehouse-member && gatehouse-proxy upgrade
   3. Give every application $dir/trust.crt again, and replace your copy of $dir." ;;
     *) fail "--rotate needs --step trust, switch or finish, in that order" ;;
   esac

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""CRLs and certificates that change under running servers.    certificate_reload_test.py [--proxy PROGRAM] [TEST]
+"""CAs, CRLs and certificates that change under running servers.    certificate_reload_test.py [--proxy PROGRAM] [TEST]
 
 A member and a proxy of each TLS engine share one set of files, so that they wait for each change together.
 """
@@ -22,7 +22,7 @@ DELTA = "2.5.29.27=critical,DER:020101"
 class Reload(support.Case):
     def setUp(self) -> None:
         super().setUp()
-        self.root = pki.issue(None, pki.CA, days=100)
+        self.root = pki.issue(None, pki.CA, name="root", days=100)
         self.own, self.good, self.first, self.second = (pki.issue(self.root, pki.LOOPBACK) for _ in range(4))
         self.crl = pki.crl(self.root, [self.first])
         self.members, self.ports = {}, []
@@ -71,22 +71,53 @@ class Reload(support.Case):
         self.assertEqual(self.loaded("crl"), {1})
         self.assertEqual([self.days_left(kind) for kind in ("certificate", "ca", "crl")], [{30}, {100}, {5}])
 
-    def test_a_revocation_closes_the_connections_that_it_refuses(self) -> None:
-        def use(connection: http.client.HTTPSConnection) -> None:
+    def connect(self, client: pki.Certificate) -> list[http.client.HTTPSConnection]:
+        connections = [http.client.HTTPSConnection("127.0.0.1", port, context=pki.presenting([client]), timeout=30)
+                       for port in self.ports]
+        for connection in connections:
+            self.addCleanup(connection.close)
+        self.assert_open(connections)
+        return connections
+
+    def assert_open(self, connections: list[http.client.HTTPSConnection]) -> None:
+        for connection in connections:
             connection.request("GET", "/version")
             connection.getresponse().read()
 
-        revoked, kept = ([http.client.HTTPSConnection("127.0.0.1", port, context=pki.presenting([client]), timeout=30)
-                          for port in self.ports] for client in (self.second, self.good))
-        for connection in revoked + kept:
-            self.addCleanup(connection.close)
-            use(connection)
-        pki.crl(self.root, [self.second]).replace(self.crl)
-        for connection in revoked:
+    def assert_closed(self, connections: list[http.client.HTTPSConnection]) -> None:
+        for connection in connections:
             with contextlib.suppress(ssl.SSLError, ConnectionResetError):
                 self.assertEqual(connection.sock.recv(1), b"")
-        for connection in kept:
-            use(connection)
+
+    def test_a_revocation_closes_the_connections_that_it_refuses(self) -> None:
+        revoked, kept = self.connect(self.second), self.connect(self.good)
+        pki.crl(self.root, [self.second]).replace(self.crl)
+        self.assert_closed(revoked)
+        self.assert_open(kept)
+
+    def test_a_removed_ca_loses_its_connections_and_a_renewed_one_keeps_them(self) -> None:
+        namesake = pki.issue(None, pki.CA, name="root")
+        client = pki.issue(namesake, pki.LOOPBACK)
+        renewed = pki.issue(None, pki.CA, name="root", key=self.root.key, days=200)
+        kept = self.connect(self.good)
+        pki.bundle([self.root, namesake]).replace(self.root.file)
+        wait_for(lambda: self.admitted(client) == {True}, "the second CA", 30)
+        removed = self.connect(client)
+        renewed.file.replace(self.root.file)
+        self.assert_closed(removed)
+        self.assert_open(kept)
+
+    def test_a_proxy_leaves_a_member_whose_ca_is_removed(self) -> None:
+        trusted, proxies = pki.bundle([self.root]), []
+        for engine, member in self.members.items():
+            proxies.append(port := cluster.free_port())
+            self.serving(pki.proxy_program(engine), "grpc-proxy", "start", f"--endpoints=https://{member.endpoint}",
+                         f"--listen-addr=127.0.0.1:{port}", f"--cert={self.good.file}", f"--key={self.good.key}",
+                         f"--cacert={trusted}")
+            wait_for(lambda port=port: support.put(port, "k", "v")[0] == 200, "a write")
+        pki.issue(None, pki.CA).file.replace(trusted)
+        for port in proxies:
+            wait_for(lambda port=port: support.put(port, "k", "v")[0] != 200, "the connection to be closed", 20)
 
     def test_one_broken_file_blocks_no_other(self) -> None:
         pki.write(b"not a CRL").replace(self.crl)

@@ -166,6 +166,7 @@ CertificateInfo describe(const mbedtls_x509_crt& certificate) {
   info.subject = name_text(certificate.subject);
   info.issuer = name_text(certificate.issuer);
   info.issuer_id = outline.issuer.id;
+  info.public_key = view(certificate.pk_raw);
   info.not_before_s = unix_time(certificate.valid_from);
   info.not_after_s = unix_time(certificate.valid_to);
   info.for_servers = allows(certificate, MBEDTLS_OID_SERVER_AUTH);

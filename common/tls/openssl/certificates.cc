@@ -94,6 +94,7 @@ CertificateInfo describe(X509* certificate) {
   info.subject = name_text(X509_get_subject_name(certificate));
   info.issuer = name_text(X509_get_issuer_name(certificate));
   info.issuer_id = folded_name(info.issuer);
+  info.public_key = view(X509_get0_pubkey_bitstr(certificate));
   info.not_before_s = unix_time(X509_get0_notBefore(certificate));
   info.not_after_s = unix_time(X509_get0_notAfter(certificate));
   const uint32_t usages = X509_get_extended_key_usage(certificate);  // all bits if absent

@@ -205,6 +205,45 @@ TEST_F(ReloadingContextTest, ANewRevocationListReachesEstablishedSessionsOfBothS
   EXPECT_EQ(revoked.size(), 3U);
 }
 
+TEST_F(ReloadingContextTest, RemovingACaEndsItsEstablishedSessionsOnBothSides) {
+  const TestCertificates other("another authority");
+  const TestCertificates::Files client_files =
+      authority_.issue(TestCertificates::client_spec("root"));
+  const std::string original = read_whole_file(authority_.ca_file());
+  options_.client_auth = ClientAuth::kRequire;
+  options_.trusted_ca_file = authority_.write("live-ca.pem", original);
+  ClientOptions client = client_options(authority_);
+  client.cert_file = client_files.cert_file;
+  client.key_file = client_files.key_file;
+  client.ca_file = options_.trusted_ca_file;
+  const auto listening = open(options_);
+  const std::unique_ptr<ReloadingContext> dialing = *ReloadingContext::client(client);
+  listening->reload_with(*dialing);
+
+  std::vector<std::string> revoked;
+  const auto follow = [&](Session& session) {
+    session.on_revocation([&](const Status& why) { revoked.push_back(why.message()); });
+  };
+  SessionPair established(dialing->current(), listening->current());
+  SessionPair late(dialing->current(), listening->current());
+  established.pump();
+  follow(*established.client);
+  follow(*established.server);
+  replace(client.ca_file,
+          authority_.write("both.pem", read_whole_file(other.ca_file()) + original));
+  EXPECT_TRUE(changed(*listening));
+  replace(client.ca_file, authority_.write("broken.pem", "not a certificate"));
+  EXPECT_FALSE(listening->check_files().ok());
+  EXPECT_TRUE(revoked.empty());
+
+  replace(client.ca_file, other.ca_file());
+  EXPECT_TRUE(changed(*listening));
+  late.pump();  // its handshake still uses the first CA
+  follow(*late.server);
+  EXPECT_EQ(revoked.size(), 3U);
+  EXPECT_THAT(revoked, ::testing::Each(HasSubstr("no longer trusted")));
+}
+
 TEST_F(ReloadingContextTest, EveryTruncatedRevocationListIsAnError) {
   const std::string pem = read_whole_file(authority_.revocation_list({7, 42}));
   const std::string bytes = der_blocks(pem, "X509 CRL").at(0);
