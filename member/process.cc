@@ -15,7 +15,11 @@
 #include "common/log/reopen.h"
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
+#include "member/autopilot/backup_room.h"
+#include "member/backup/directory_target.h"
 #include "member/backup/open_target.h"
+#include "member/backup/s3/config.h"
+#include "member/backup/writer/seen_backup.h"
 #include "member/node.h"
 
 namespace gatehouse::member {
@@ -41,9 +45,7 @@ class Process final : private Environment {
         [&backend = *storage.backend] { return backend.uses_disk(); });
   }
   Result<std::unique_ptr<backup::Target>> open_backup_target(
-      const backup::TargetOptions& options) override {
-    return backup::open_target(options);
-  }
+      const backup::TargetOptions& options) override;
   void add_process_metrics(metrics::Registry& registry) override;
   void run_joiner(loop::EventLoop& loop, const std::function<void()>& cancel) override;
   void run_node(Node& node) override;
@@ -86,6 +88,20 @@ void Process::warn_of_readers(const std::string& directory) const {
 void Process::log_notify_failure(const Status& status) const {
   if (status.ok()) return;
   LOG_WARN(logger_, "failed to notify the service manager", {"error", status.message()});
+}
+
+Result<std::unique_ptr<backup::Target>> Process::open_backup_target(
+    const backup::TargetOptions& options) {
+  if (options.location.starts_with(backup::kS3Scheme)) return backup::open_target(options);
+  GATEHOUSE_RETURN_IF_ERROR(backup::check_target(options));
+  std::vector<std::string> directories = {options_.data_dir};
+  if (!options_.wal_dir.empty()) directories.push_back(options_.wal_dir);
+  const auto check_room = [directories](const std::string& target, size_t bytes) {
+    return autopilot::check_backup_room(directories, target, bytes);
+  };
+  return backup::require_seen_backup(backup::open_directory_target(options.location, check_room),
+                                     options.location,
+                                     env::join_path(options_.data_dir, "member/seen-backup"));
 }
 
 void Process::add_process_metrics(metrics::Registry& registry) {

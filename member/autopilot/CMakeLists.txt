@@ -4,8 +4,8 @@ gatehouse_library(member_autopilot_policy COLD
   DEPS common_base common_env member_membership proto_internal
   PRIVATE_DEPS common_codec member_json member_wal)
 gatehouse_library(member_autopilot COLD
-  SOURCES autopilot.cc commands.cc control_store.cc disk_guard.cc joiner.cc journal.cc poll.cc service.cc standby.cc
-          startup.cc
+  SOURCES autopilot.cc backup_room.cc commands.cc control_store.cc disk_guard.cc joiner.cc journal.cc poll.cc service.cc
+          standby.cc startup.cc
   DEPS common_httpio common_log common_loop common_metrics common_net common_tls member_autopilot_policy member_bootstrap
        member_api member_history member_options member_peers member_replica member_transport proto_usage
-  PRIVATE_DEPS common_codec member_json member_snap member_wal proto_etcd)
+  PRIVATE_DEPS common_codec member_json member_snap member_wal proto_etcd fmt::fmt)

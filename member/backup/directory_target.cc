@@ -1,6 +1,5 @@
 #include "member/backup/directory_target.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -25,10 +24,12 @@ constexpr std::string_view kIncomingDirectory = ".incoming";
 
 std::string parent_of(const std::string& path) { return std::filesystem::path(path).parent_path(); }
 
-Status write_atomically(const std::string& root, const std::string& path, std::string_view bytes) {
+Status write_atomically(const std::string& root, const std::string& path, std::string_view bytes,
+                        const CheckRoom& check_room) {
   env::DiskFileSystem files;
   const std::string incoming = env::join_path(root, kIncomingDirectory);
   GATEHOUSE_RETURN_IF_ERROR(env::create_directories_durably(files, incoming));
+  if (check_room) GATEHOUSE_RETURN_IF_ERROR(check_room(root, bytes.size()));
   const std::string temporary =
       env::join_path(incoming, generation_name(wall_clock_ms(), env::SystemEntropy().next()));
   GATEHOUSE_RETURN_IF_ERROR(env::write_new_file(temporary, bytes, 0600));
@@ -85,64 +86,17 @@ Status check_generation_link(const std::string& root, const std::string& path) {
           link + " is a link to no accessible directory; repair or remove it"};
 }
 
-// When a share is unmounted, its mount point remains as a directory of the local disk. A backup
-// there would look healthy and be lost with the host.
-class MountGuard {
- public:
-  Status check(const std::string& root) {
-    const std::string current = mount_point(root);
-    if (current.empty()) return {};
-    {
-      const MutexLock lock(mutex_);
-      if (current != expected_ && expected_.starts_with(current)) {
-        return unavailable(root + ": " + expected_ + " is no longer mounted");
-      }
-      expected_ = current;
-    }
-    return check_parent(root);
-  }
-
- private:
-  // This is the only sign of a share that has not been mounted since the start.
-  static Status check_parent(const std::string& root) {
-    std::error_code error;
-    const std::filesystem::path parent =
-        std::filesystem::absolute(root + "/..", error).lexically_normal();
-    if (std::filesystem::status(parent, error).type() != std::filesystem::file_type::not_found)
-      return {};
-    return unavailable(root + ": " + parent.string() + " does not exist; mount or create it");
-  }
-
-  // Of the nearest directory that exists; "" if unknown.
-  static std::string mount_point(const std::string& root) {
-    std::error_code error;
-    std::filesystem::path path =
-        std::filesystem::weakly_canonical(std::filesystem::absolute(root, error), error);
-    std::string top;
-    for (dev_t device = 0; !error; path = path.parent_path()) {
-      if (struct stat info{}; ::stat(path.c_str(), &info) == 0) {
-        if (!top.empty() && info.st_dev != device) break;
-        device = info.st_dev;
-        top = path;
-      }
-      if (!path.has_relative_path()) break;
-    }
-    return top;
-  }
-
-  Mutex mutex_;
-  std::string expected_ GUARDED_BY(mutex_);
-};
-
 class DirectoryTarget final : public Target {
  public:
-  explicit DirectoryTarget(std::string root) : root_(std::move(root)) {}
+  DirectoryTarget(std::string root, CheckRoom check_room)
+      : root_(std::move(root)), check_room_(std::move(check_room)) {}
 
   Status put(const std::string& path, std::string bytes) override {
     const size_t size = bytes.size();
-    return run<Status>(path, size, [root = root_, bytes = std::move(bytes)](const auto& file) {
-      return write_atomically(root, file, bytes);
-    });
+    return run<Status>(
+        path, size, [root = root_, bytes = std::move(bytes), room = check_room_](const auto& file) {
+          return write_atomically(root, file, bytes, room);
+        });
   }
 
   Result<std::string> get(const std::string& path, size_t expected_bytes) override {
@@ -182,10 +136,8 @@ class DirectoryTarget final : public Target {
     return waiter_.wait<T>(file, transfer_timeout_ms(bytes), [&](const auto& deliver) {
       ++*running_;
       try {
-        std::thread([operation = std::move(operation), file, deliver, running = running_,
-                     root = root_, mount = mount_] {
-          const Status mounted = mount->check(root);
-          T result = mounted.ok() ? operation(file) : T(mounted);
+        std::thread([operation = std::move(operation), file, deliver, running = running_] {
+          T result = operation(file);
           --*running;
           deliver(std::move(result));
         }).detach();
@@ -197,8 +149,8 @@ class DirectoryTarget final : public Target {
   }
 
   const std::string root_;
+  const CheckRoom check_room_;
   const std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
-  const std::shared_ptr<MountGuard> mount_ = std::make_shared<MountGuard>();
   Waiter waiter_;
 };
 
@@ -215,8 +167,8 @@ Status check_location(const std::string& location, const std::string& data_direc
       "it is inside the data directory and would be lost with it; use another file system");
 }
 
-std::unique_ptr<Target> open_directory_target(std::string root) {
-  return std::make_unique<DirectoryTarget>(std::move(root));
+std::unique_ptr<Target> open_directory_target(std::string root, CheckRoom check_room) {
+  return std::make_unique<DirectoryTarget>(std::move(root), std::move(check_room));
 }
 
 }  // namespace gatehouse::backup

@@ -2,6 +2,7 @@
 """The autopilot with a full quota, a full filesystem, and directories that are mount points."""
 
 import os
+import secrets
 import shutil
 
 from tests.cluster import support
@@ -37,6 +38,28 @@ class Space(AutopilotCase):
         self.ctl(member, "get", "canary", "--rev=2")
         self.ctl(member, "compact", call(member, "/v3/kv/range", {"key": b64("canary")})["header"]["revision"])
         wait_for(lambda: put(member, "key") is None, "a write")
+
+    def test_a_backup_on_the_data_disk_fails_before_the_member_does(self):
+        (member,) = members = self.members_of([support.MEMBER_BINARY()], start=False)
+        disk = member.data_dir.with_name("disk")
+        self.mount(member, disk, 500)
+        member.argv += [f"--data-dir={disk}/data", f"--backup-to={disk}/backup", "--backup-snapshot-interval=1s"]
+        members.start()
+        for i in range(20):
+            self.assertIsNone(put(member, f"large{i}", secrets.token_urlsafe(750_000)))
+        filler = disk / "filler"
+        with filler.open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - 280 * MIB)
+
+        def refused():
+            self.assertIsNone(put(member, "key"))
+            return "are kept for the member" in member.log()
+
+        wait_for(refused, "the backup to fail")
+        self.assertGreater(shutil.disk_usage(disk).free, 240 * MIB)
+        filler.unlink()
+        revision = int(call(member, "/v3/kv/put", {"key": b64("last")})["header"]["revision"])
+        wait_for(lambda: self.metric(member, "gatehouse_backup_revision") >= revision, "the backup to resume")
 
     def test_a_full_minority_goes_on_standby_and_returns(self):
         members = self.prepare(*support.SHORT_LOG)

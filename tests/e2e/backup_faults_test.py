@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import time
@@ -235,8 +236,28 @@ class Targets(backup_support.Case):
         self.target.unlink()
         wait_for_backup(member, revision)
         self.target.rename(self.target.with_name("moved"))
-        wait_for_backup(member, put(member, "b"))
+        revision = put(member, "b")
+        member.stop()  # the log repeats an error only after 30 s
+        member.start()
+        (record,) = re.findall(r'start a new backup with: rm ([^"]+)', self.assert_logs(member, "no longer has the backup"))
+        self.assertFalse(self.target.exists())
+        os.remove(record)
+        wait_for_backup(member, revision)
         self.assertEqual(pairs(self.restored()), pairs(member))
+
+    def test_one_member_starts_a_new_backup_for_all(self):
+        members = self.members(3)
+        start_together(*members)
+        for member in members:
+            wait_for_backup(member, 1)
+        self.target.rename(self.target.with_name("moved"))
+        revision = put(members[0], "k")
+        for member in members:
+            self.assert_logs(member, "no longer has the backup")
+        (members[1].data_dir / "member/seen-backup").unlink()
+        for member in members:
+            wait_for_backup(member, revision)
+        self.assertEqual(values(self.restored()), {"k": "v"})
 
     def test_full_and_hung_server(self):
         server = S3Server()

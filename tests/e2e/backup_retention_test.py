@@ -3,7 +3,6 @@
 
 import pathlib
 import shutil
-import tempfile
 
 from tests.e2e import backup_support, support
 from tests.e2e.backup_support import metric, put, values, wait_for_backup
@@ -76,25 +75,30 @@ class Health(backup_support.Case):
         self.assertEqual(values(self.restored()), {"k": "v"})
 
     def test_nothing_is_written_below_an_empty_mount_point(self) -> None:
-        # The link moves from a mount to the file system that it is mounted on.
-        with tempfile.TemporaryDirectory(dir="/dev/shm") as share:
-            self.target.symlink_to(share)
-            member = self.member()
-            local = self.scratch()
-            if local.stat().st_dev != pathlib.Path("/").stat().st_dev:
-                member.kill()
-                self.skipTest("the scratch directory is not on the root file system")
+        def mount(directory: pathlib.Path) -> None:
             link = self.target.with_name("link")
-            link.symlink_to(local)
+            link.symlink_to(directory)
             link.replace(self.target)
-            revision = put(member, "k")
-            self.assert_logs(member, "is no longer mounted")
-            self.assertLess(metric(member, "revision"), revision)
-            self.assertEqual(list(local.iterdir()), [])
-            link.symlink_to(share)
-            link.replace(self.target)
-            wait_for_backup(member, revision)
-            member.stop()
+
+        share, local = self.scratch(), self.scratch()
+        mount(share)
+        member = self.member()
+        for restart in (False, True):
+            with self.subTest(restart=restart):
+                if restart:
+                    member.stop()
+                mount(local)
+                if restart:
+                    member.start()
+                revision, failures = put(member, "k"), metric(member, "failures_total")
+                wait_for(lambda failures=failures: metric(member, "failures_total") > failures + 4, "the backup to fail")
+                self.assert_logs(member, "no longer has the backup")
+                self.assertLess(metric(member, "revision"), revision)
+                self.assertEqual(metric(member, "damage_timestamp_seconds"), 0)
+                self.assertEqual(list(local.iterdir()), [])
+                self.tool("backup", "verify", self.target, code=1)
+                mount(share)
+                wait_for_backup(member, revision)
 
     def test_serves_until_the_credentials_appear(self) -> None:
         server = S3Server()

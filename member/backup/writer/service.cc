@@ -107,14 +107,24 @@ class ThreadedService final : public Service, private Source {
     name_this_thread("backup-log");
     LogShipper shipper(*this, buffer_, *target_, logger_, options_);
     uint64_t warned_ms = 0;
+    std::string remembered;
     for (uint64_t pause_ms = 0; waiter_.sleep(pause_ms);) {
       const Status status = shipper.step();
+      report(remember_generation(shipper.state(), remembered), warned_ms);
       report(status, warned_ms);
       pause_ms = !status.ok() ? kRetryPauseMs : shipper.has_backlog() ? 0 : LogShipper::kStepMs;
       publish(shipper.state(), status);
     }
     warned_ms = 0;
     report(shipper.flush(), warned_ms);
+  }
+
+  Status remember_generation(const ShipperState& state, std::string& remembered) {
+    if (state.generation.empty() || state.generation == remembered) return {};
+    GATEHOUSE_RETURN_IF_ERROR(
+        target_->remember(state.generation, deps_->state.cluster.id(), state.shipped.index));
+    remembered = state.generation;
+    return {};
   }
 
   void publish(const ShipperState& state, const Status& status) {
