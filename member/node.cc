@@ -11,6 +11,7 @@
 #include "common/env/resource_limits.h"
 #include "member/autopilot/startup.h"
 #include "member/options/version.h"
+#include "member/replica/lost_entries.h"
 #include "member/schema/meta.h"
 #include "member/settings.h"
 #include "member/waiting_ports.h"
@@ -40,6 +41,10 @@ Status run_nodes(const Options& options, Environment& environment, const log::Lo
   for (autopilot::Setback setback;;) {
     Status status = Node(options, environment, logger).run(setback);
     if (environment.stop_requested() || !setback.calls_for_rejoin(options)) return status;
+    const std::string snap_directory = env::join_path(options.data_dir, "member/snap");
+    const Result<bool> marked = environment.disk().files.exists(
+        env::join_path(snap_directory, replica::kLostEntriesMarker));
+    setback.outdated = !marked.ok() || *marked;  // intact data is replaced with more care
   }
 }
 

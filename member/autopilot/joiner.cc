@@ -11,7 +11,6 @@
 #include "member/membership/initial_cluster.h"
 #include "member/mvcc/file_rows.h"
 #include "member/peers/peers.h"
-#include "member/replica/lost_entries.h"
 #include "member/snap/snap.h"
 #include "member/transport/answers.h"
 
@@ -134,9 +133,11 @@ Status Joiner::inspect_directory() {
     candidate_.set_reason("its data belongs to the removed member " + to_hex(state_.removed));
   } else if (!setback_.status.ok()) {
     state_.damaged = true;
-    const std::string& message = setback_.status.message();
-    state_.intact = message.find(replica::kLostEntriesAdvice) != std::string::npos;
-    candidate_.set_reason(message.substr(0, message.find(replica::kLostEntriesAdvice)));
+    state_.intact = setback_.outdated;
+    // That error's advice is for a member without the autopilot.
+    candidate_.set_reason(setback_.outdated
+                              ? "it has lost data: entries that it acknowledged are missing"
+                              : setback_.status.message());
   } else {
     state_.damaged = *database;
     candidate_.set_reason(*database ? "its write-ahead log is missing"

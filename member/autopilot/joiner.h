@@ -38,6 +38,8 @@ struct Setback {
   uint64_t member_id = 0;
   // Of the members that it knew, which the flags may not name.
   std::vector<std::string> peer_urls;
+  // With kDataLoss: the data is intact, but lacks acknowledged entries (replica/lost_entries.h).
+  bool outdated = false;
 
   bool calls_for_rejoin(const member::Options& options) const {
     return options.autopilot && !options.force_new_cluster &&

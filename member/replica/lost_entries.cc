@@ -9,7 +9,7 @@ Status lost_entries_error(uint64_t member_id, std::string_view evidence) {
   const std::string id = to_hex(member_id);
   return Status(StatusCode::kDataLoss,
                 "member " + id + " has lost data: " + std::string(evidence) +
-                    std::string(kLostEntriesAdvice) +
+                    ". Check that --data-dir"
                     " is the right directory. To rejoin, stop this member, move its data directory "
                     "aside, run `gatehousectl member remove " +
                     id +

@@ -16,9 +16,6 @@ namespace gatehouse::replica {
 // An empty file in the snapshot directory.
 inline constexpr std::string_view kLostEntriesMarker = "lost-entries";
 
-// Begins the part of lost_entries_error() that does not apply with --autopilot.
-inline constexpr std::string_view kLostEntriesAdvice = ". Check that --data-dir";
-
 // kDataLoss, with `evidence` and the steps to rejoin.
 Status lost_entries_error(uint64_t member_id, std::string_view evidence);
 

@@ -1,5 +1,7 @@
 #include "member/replica/replica.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
@@ -370,11 +372,17 @@ void Replica::on_soft_state(const raft::SoftState& before, const raft::SoftState
 }
 
 void Replica::on_log_truncated(uint64_t acknowledged) {
+  const uint64_t last = pump_->core().log().last_index();
+  LOG_WARN(logger_, "acknowledged entries are missing from the log", {"acknowledged", acknowledged},
+           {"last-index", last});
+  const Status loss = lost_entries_error(
+      member_id_,
+      fmt::format("it acknowledged entry {}, but its log ends at {}", acknowledged, last));
+  // Without the marker, kDataLoss would make the autopilot take the data for damaged.
   const Status marked = mark_lost_entries(*files_, snap_directory_);
-  if (!marked.ok()) LOG_WARN(logger_, "failed to record the loss", {"error", marked.message()});
-  host_.on_fatal(lost_entries_error(
-      member_id_, "it acknowledged entry " + std::to_string(acknowledged) +
-                      ", but its log ends at " + std::to_string(pump_->core().log().last_index())));
+  host_.on_fatal(marked.ok() ? loss
+                             : internal_error(fmt::format("{}. The loss could not be recorded: {}",
+                                                          loss.message(), marked.message())));
 }
 
 void Replica::check_files() {

@@ -7,7 +7,10 @@ namespace {
 
 // Longer than the branch that a copy of the cluster can write before it notices the other writer.
 constexpr int kBranchDepth = 4;
-constexpr char kOtherBranch[] = " belongs to a different history";
+
+bool is_other_branch(const Segment& segment, const Point& point) {
+  return point.fingerprint != 0 && segment.header.after.fingerprint != point.fingerprint;
+}
 
 }  // namespace
 
@@ -68,25 +71,28 @@ Result<Segment> LogReader::choose(const Point& point) {
   prefetch(point.index);
   const std::vector<SegmentName> names = candidates(point.index);
   if (names.empty()) return generation_.missing_after(point);
+  Status refusal;  // of the last segment that cannot be used
   Status damage;
   std::optional<Segment> chosen;
   for (const SegmentName& name : names) {
     Result<Segment> segment = read(name, point, options_.records);
     if (is_damage(segment.status())) {
-      damage = segment.status();
+      refusal = damage = segment.status();
       continue;
     }
     GATEHOUSE_RETURN_IF_ERROR(segment.status());
+    if (is_other_branch(*segment, point)) {
+      refusal = data_loss(segment->path + " belongs to a different history");
+      continue;
+    }
     const bool certain = names.size() == 1 || segment->header.bytes > 0;
     const Result<bool> continued = is_continued(segment->header.last, certain ? 0 : kBranchDepth);
     GATEHOUSE_RETURN_IF_ERROR(continued.status());
     if (*continued || !chosen) chosen = *std::move(segment);
     if (*continued) break;
   }
-  if (!chosen) return damage;
-  if (damage.code() == StatusCode::kDataLoss && !damage.message().ends_with(kOtherBranch)) {
-    options_.on_bypassed(damage);
-  }
+  if (!chosen) return refusal;
+  if (damage.code() == StatusCode::kDataLoss) options_.on_bypassed(damage);
   return *std::move(chosen);
 }
 
@@ -98,6 +104,7 @@ Result<bool> LogReader::is_continued(const Point& point, int depth) {
     const Result<Segment> segment = read(name, point, /*records=*/false);
     if (is_damage(segment.status())) continue;
     GATEHOUSE_RETURN_IF_ERROR(segment.status());
+    if (is_other_branch(*segment, point)) continue;
     Result<bool> continued = is_continued(segment->header.last, depth - 1);
     if (!continued.ok() || *continued) return continued;
   }
@@ -131,9 +138,6 @@ Result<Segment> LogReader::read(const SegmentName& name, const Point& point, boo
     std::erase_if(*checkpoints, precedes_point);
     segment.records = *std::move(all);
     segment.checkpoints = *std::move(checkpoints);
-  }
-  if (point.fingerprint != 0 && header.after.fingerprint != point.fingerprint) {
-    return data_loss(path + kOtherBranch);
   }
   return segment;
 }
