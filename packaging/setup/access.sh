@@ -1,16 +1,6 @@
 # The part of --install that decides who is admitted: revocation lists, the token key and the proxy's account.
 # shellcheck disable=SC2154  # install.sh sets the paths
 
-# These files have their own checksums, because stored bundles do, and the --install of 0.6.0 requires it.
-unpack_optional() {
-  echo 0 >"$work/withdrawals"
-  grep -qx SHA256SUMS.optional "$work/names" || return 0
-  for name in SHA256SUMS.optional ca.crl peer-ca.crl token.key withdrawals; do
-    if grep -qxF "$name" "$work/names"; then tar -xOf "$work/bundle.tar" "$name" >"$work/$name" || fail "$damaged"; fi
-  done
-  (cd "$work" && sha256sum --check --strict --status SHA256SUMS.optional) || fail "$damaged"
-}
-
 # A bundle from an old copy of the directory can be newer than the installed one. See print_withdrawals in keys.sh.
 check_no_withdrawal_is_lost() {
   [ -e "$tls/withdrawals" ] || return 0

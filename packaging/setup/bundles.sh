@@ -218,10 +218,9 @@ choose_serial() {
 write_bundle() {
   stage=$work/$address
   echo "$address $token $serial" >"$stage/bundle-id"
-  (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
   cp -R "$work/optional/." "$stage"
-  [ -z "$(optional_checksums)" ] || optional_checksums >"$stage/SHA256SUMS.optional"
-  [ ! -e "$dir/state/host-discovery" ] || touch "$stage/host-discovery" # in no checksum, so that earlier releases ignore it
+  [ ! -e "$dir/state/host-discovery" ] || touch "$stage/host-discovery"
+  (cd "$stage" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
   (cd "$stage" && tar -cf ../bundle.tar -- *)
   write "$dir/$address.tar" <"$work/bundle.tar"
 }

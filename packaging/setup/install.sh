@@ -18,15 +18,20 @@ extract() { # NAME...
     tar -xOf "$work/bundle.tar" "$name" >"$work/$name" 2>/dev/null || fail "$damaged"
   done
   (cd "$work" && sha256sum --check --strict --status SHA256SUMS) || fail "$damaged"
+  for name; do
+    cut -c 67- "$work/SHA256SUMS" | grep -qxF "$name" ||
+      fail "this bundle has no checksum for $name; write it again with gatehouse-setup --bundles DIR"
+  done
   gatehousectl cert inspect --dir "$work" >"$work/report" || fail "the bundle's certificates are not valid; check this host's clock, or renew them:
 $(grep ^problem "$work/report")"
   read -r address token serial <"$work/bundle-id"
 }
 
 unpack() {
-  extract addresses gatehouse-member gatehouse-proxy ca.crt peer-ca.crt \
-    member.crt member.key peer.crt peer.key proxy.crt proxy.key prometheus.crt prometheus.key
-  unpack_optional
+  # shellcheck disable=SC2046  # the names have no spaces
+  extract addresses gatehouse-member gatehouse-proxy ca.crt peer-ca.crt withdrawals \
+    member.crt member.key peer.crt peer.key proxy.crt proxy.key prometheus.crt prometheus.key \
+    $(grep -xF -e ca.crl -e peer-ca.crl -e token.key -e host-discovery "$work/names")
   read -r addresses <"$work/addresses"
 }
 

@@ -67,7 +67,7 @@ print_withdrawals() {
   done
 }
 
-# Writes the files that are the same in all bundles. Those in $work/optional have their own checksums.
+# Writes the files that are the same in all bundles. Those in $work/optional advance the serial when they change.
 stage_trust() {
   mkdir "$work/trust" "$work/optional"
   ensure_lists "$dir/pki"

@@ -84,7 +84,7 @@ class Procedures(controllers.Case):
 
         self.unpack_release()
         # With the state "new", the members also read the record of the first start.
-        pinned = "image.tag=stable,auth.shellImage=,member.initialClusterState=existing"
+        pinned = "image.tag=stable,member.initialClusterState=existing"
         expected = pods("old/packaging/chart", pinned)
         # The changes that the changelog lists. They use no flag or path that the released image lacks.
         (proxy,) = expected["DaemonSet"]["spec"]["containers"]
