@@ -4,7 +4,7 @@
 A member and a proxy of each TLS engine share one set of files, so that they wait for each change together.
 """
 
-import contextlib
+import concurrent.futures
 import http.client
 import socket
 import ssl
@@ -76,43 +76,52 @@ class Reload(support.Case):
                        for port in self.ports]
         for connection in connections:
             self.addCleanup(connection.close)
-        self.assert_open(connections)
+            connection.connect()
+            connection.auto_open = 0
+        self.assertEqual(self.answering(connections), {True})
         return connections
 
-    def assert_open(self, connections: list[http.client.HTTPSConnection]) -> None:
-        for connection in connections:
-            connection.request("GET", "/version")
-            connection.getresponse().read()
+    def answering(self, connections: list[http.client.HTTPSConnection]) -> set[bool]:
+        def answers(connection: http.client.HTTPSConnection) -> bool:
+            try:
+                connection.request("GET", "/version")
+                return bool(connection.getresponse().read())
+            except (http.client.HTTPException, ssl.SSLError, ConnectionError):
+                return False
 
-    def assert_closed(self, connections: list[http.client.HTTPSConnection]) -> None:
+        # OpenSSL keeps errors per thread, and Python would report one connection's for the next.
+        found = set()
         for connection in connections:
-            with contextlib.suppress(ssl.SSLError, ConnectionResetError):
-                self.assertEqual(connection.sock.recv(1), b"")
+            with concurrent.futures.ThreadPoolExecutor(1) as thread:
+                found.add(thread.submit(answers, connection).result())
+        return found
+
+    def assert_closes(self, closed: list[http.client.HTTPSConnection], kept: list[http.client.HTTPSConnection]) -> None:
+        """Both stay in use, because a peer port closes idle connections anyway."""
+        wait_for(lambda: (self.answering(closed), self.answering(kept)) == ({False}, {True}), "some connections to close", 30)
 
     def test_a_revocation_closes_the_connections_that_it_refuses(self) -> None:
         revoked, kept = self.connect(self.second), self.connect(self.good)
         pki.crl(self.root, [self.second]).replace(self.crl)
-        self.assert_closed(revoked)
-        self.assert_open(kept)
+        self.assert_closes(revoked, kept)
 
     def test_a_removed_ca_loses_its_connections_and_a_renewed_one_keeps_them(self) -> None:
         namesake = pki.issue(None, pki.CA, name="root")
         client = pki.issue(namesake, pki.LOOPBACK)
         renewed = pki.issue(None, pki.CA, name="root", key=self.root.key, days=200)
-        kept = self.connect(self.good)
         pki.bundle([self.root, namesake]).replace(self.root.file)
         wait_for(lambda: self.admitted(client) == {True}, "the second CA", 30)
-        removed = self.connect(client)
+        removed, kept = self.connect(client), self.connect(self.good)
         renewed.file.replace(self.root.file)
-        self.assert_closed(removed)
-        self.assert_open(kept)
+        self.assert_closes(removed, kept)
 
     def test_a_proxy_leaves_a_member_whose_ca_is_removed(self) -> None:
         trusted, proxies = pki.bundle([self.root]), []
+        own = pki.issue(self.root, pki.LOOPBACK, name="/O=proxy")  # without a common name
         for engine, member in self.members.items():
             proxies.append(port := cluster.free_port())
             self.serving(pki.proxy_program(engine), "grpc-proxy", "start", f"--endpoints=https://{member.endpoint}",
-                         f"--listen-addr=127.0.0.1:{port}", f"--cert={self.good.file}", f"--key={self.good.key}",
+                         f"--listen-addr=127.0.0.1:{port}", f"--cert={own.file}", f"--key={own.key}",
                          f"--cacert={trusted}")
             wait_for(lambda port=port: support.put(port, "k", "v")[0] == 200, "a write")
         pki.issue(None, pki.CA).file.replace(trusted)
