@@ -10,4 +10,4 @@ gatehouse_library(etcd_transcode SOURCES
   route_table.cc
   transcoder.cc
   wire_walker.cc
-  DEPS common_base proto_etcd PRIVATE_DEPS common_codec common_http etcd fmt::fmt rapidjson)
+  DEPS common_base proto_etcd PRIVATE_DEPS common_codec common_http etcd rapidjson)

@@ -8,4 +8,4 @@ gatehouse_library(member_autopilot COLD
           standby.cc startup.cc
   DEPS common_httpio common_log common_loop common_metrics common_net common_tls member_autopilot_policy member_bootstrap
        member_api member_history member_options member_peers member_replica member_transport proto_usage
-  PRIVATE_DEPS common_codec member_json member_snap member_wal proto_etcd fmt::fmt)
+  PRIVATE_DEPS common_codec member_json member_snap member_wal proto_etcd)

@@ -5,4 +5,4 @@ gatehouse_library(member_replica
           screening.cc write_backlog.cc
   DEPS common_base common_codec common_env common_log common_metrics member_alarm member_apply member_auth member_backend member_lease
        member_membership member_mvcc member_raft member_snap member_wal member_watch
-  PRIVATE_DEPS Threads::Threads common_codec member_json member_schema proto_etcd proto_internal fmt::fmt)
+  PRIVATE_DEPS Threads::Threads common_codec member_json member_schema proto_etcd proto_internal)

@@ -8,4 +8,4 @@ add_subdirectory(templates)
 gatehouse_library(proxy_agent COLD
   SOURCES agent.cc api.cc drain_guard.cc problems.cc
   DEPS etcd_access proxy_dns proxy_host_records proxy_registration proxy_templates
-  PRIVATE_DEPS common_codec common_web etcd_gateway fmt::fmt proxy_dns_message)
+  PRIVATE_DEPS common_codec common_web etcd_gateway proxy_dns_message)
