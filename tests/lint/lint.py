@@ -20,7 +20,6 @@ import json
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
 import sys
@@ -252,10 +251,10 @@ def libraries_in_reach() -> dict[str, set[str]]:
     homes = {name: directory for directory, text in texts.items() for name in re.findall(r"(?:add|gatehouse)_library\((\w+)", text)}
     reach = {directory: {directory} | {homes[word] for word in re.split(r"[\s()]+", text) if word in homes}
              for directory, text in texts.items()}
-    for middle in reach:
+    for middle, beyond in reach.items():
         for reached in reach.values():
             if middle in reached:
-                reached |= reach[middle]
+                reached |= beyond
     return reach
 
 

@@ -31,11 +31,11 @@ S3_SERVERS = ("tests/oracle/seaweedfs", "tests/oracle/minio")
 LATEST_RELEASE = "tests/compatibility/previous_release programs"
 
 STAGES = {
-    "default": Stage("most unit tests, released data and the main tests of whole programs",
+    "default": Stage("most unit tests and the main tests of whole programs",
                      needs=(NGINX_HAPROXY_PROMETHEUS,), jobs_per_core=4),
     "lint": Stage("linters on the lines since the latest release, and clang's warnings", packages=("lint",), jobs_per_core=1),
-    "integration": Stage("what else guards data and answers: the other unit tests, simulator seeds, crashes, and comparisons with "
-                         "etcd 3.7 and with a direct client", packages=("network",), jobs_per_core=2,
+    "integration": Stage("what else guards data and answers: the other unit tests, released data, simulator seeds, crashes, and "
+                         "comparisons with etcd 3.7 and with a direct client", packages=("network",), jobs_per_core=2,
                          needs=(ETCD_37, *DRIVERS, HISTORY_CHECKER)),
     "asan": Stage("unit tests and a cluster with faults under AddressSanitizer and UndefinedBehaviorSanitizer",
                   presets=("asan-ubsan",), needs=(HISTORY_CHECKER,), jobs_per_core=1),
