@@ -4,8 +4,8 @@
 // A request asks with the metadata kAskGrantKey:
 //
 //   Watch   The stream gets a notice before its first watcher. It gets another when the access
-//           version changes: after the watchers that have lost their permission are canceled, and
-//           before any event that was written later.
+//           version changes, before any event that was written later. If one of its watchers has
+//           lost the permission, the stream ends instead.
 //   Txn     If the transaction has only ranges, all in its failure branch, the initial metadata of
 //           the response has kGrantKey. If the request's value is an earlier grant, the answer is
 //           about that user instead of the caller, and names nobody if the user has lost one of the
@@ -25,9 +25,6 @@ inline constexpr std::string_view kAskGrantKey = "gatehouse-ask-grant";
 inline constexpr std::string_view kGrantKey = "gatehouse-grant";
 // The watch ID of a notice. Its cancel_reason is the encoded grant.
 inline constexpr int64_t kGrantWatchId = -2;
-// The cancel_reason for a watcher whose user has lost the permission.
-inline constexpr std::string_view kPermissionLost =
-    "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 
 // An access version identifies the state of users, roles and `auth enable` on all members. It grows
 // with every change of them. 0 is unknown.

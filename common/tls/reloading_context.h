@@ -1,7 +1,7 @@
 // ReloadingContext: the current Context of files that may be replaced while we run (renewed
 // certificates, a new list of revoked ones). Sessions keep the Context they began with; new ones
 // take current() in a server, which calls check_files() from time to time, and fresh() in a client.
-// Only a new CRL also applies to established sessions; see Session::on_revocation().
+// Only new CAs and CRLs also apply to established sessions; see Session::on_revocation().
 //
 // Any thread may call any function.
 #pragma once
@@ -44,8 +44,8 @@ class ReloadingContext {
   // names every part that failed, and is returned once per change of that part's files.
   Result<bool> check_files() const;
 
-  // Reloads `client` whenever this context has reloaded, so that a CRL that they share reaches the
-  // client's connections without a dial. Call it before any other thread uses this context.
+  // Reloads `client` whenever this context has reloaded, so that a CA file or CRL that they share
+  // reaches the client's connections without a dial. Call it before another thread uses this one.
   void reload_with(const ReloadingContext& client) { companion_ = &client; }
 
   struct FileStatus {

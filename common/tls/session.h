@@ -81,7 +81,8 @@ class Session final : public Engine {
   std::string_view cipher_suite() const;                     // the IANA name
 
   // After the handshake. Calls `revoked` once, on any thread, if a reloaded CRL lists a certificate
-  // of the peer's chain while the session exists. It must not use the session.
+  // of the peer's chain or a reloaded CA file lacks its CA, while the session exists. It must not
+  // use the session.
   void on_revocation(std::function<void(Status)>&& revoked) override;
 
   // The DNS name: that the client asked for by SNI (server; "" if none), or that is verified
