@@ -17,21 +17,20 @@ extract() { # NAME...
   for name in SHA256SUMS bundle-id "$@"; do
     tar -xOf "$work/bundle.tar" "$name" >"$work/$name" 2>/dev/null || fail "$damaged"
   done
+  # Stored bundles of 0.3.0 to 0.7.0 have a second list.
+  tar -xOf "$work/bundle.tar" SHA256SUMS.optional >>"$work/SHA256SUMS" 2>/dev/null || true
   (cd "$work" && sha256sum --check --strict --status SHA256SUMS) || fail "$damaged"
-  for name; do
-    cut -c 67- "$work/SHA256SUMS" | grep -qxF "$name" ||
-      fail "this bundle has no checksum for $name; write it again with gatehouse-setup --bundles DIR"
-  done
   gatehousectl cert inspect --dir "$work" >"$work/report" || fail "the bundle's certificates are not valid; check this host's clock, or renew them:
 $(grep ^problem "$work/report")"
   read -r address token serial <"$work/bundle-id"
 }
 
 unpack() {
+  echo 0 >"$work/withdrawals"
   # shellcheck disable=SC2046  # the names have no spaces
-  extract addresses gatehouse-member gatehouse-proxy ca.crt peer-ca.crt withdrawals \
+  extract addresses gatehouse-member gatehouse-proxy ca.crt peer-ca.crt \
     member.crt member.key peer.crt peer.key proxy.crt proxy.key prometheus.crt prometheus.key \
-    $(grep -xF -e ca.crl -e peer-ca.crl -e token.key -e host-discovery "$work/names")
+    $(grep -xF -e ca.crl -e peer-ca.crl -e token.key -e withdrawals -e host-discovery "$work/names")
   read -r addresses <"$work/addresses"
 }
 

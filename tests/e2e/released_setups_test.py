@@ -28,6 +28,20 @@ def start_recorded(case: SetupCase, release: str, hosts: list[str]) -> None:
         case.sh("systemctl start gatehouse-member gatehouse-proxy", host=host)
 
 
+class StoredBundles(SetupCase):
+    def install_stored(self, release: str) -> None:
+        start_recorded(self, release, [])
+        self.sh(f"rm -r {FIRST}")
+        self.sh(f"gatehouse-setup --install cluster/{FIRST}.tar --no-start", host=FIRST)
+        self.assertTrue((self.home / FIRST / "gatehouse/tls/member.key").exists())
+
+    def test_one_without_revocation_lists_installs(self) -> None:
+        self.install_stored("0.2.0")
+
+    def test_one_with_two_lists_of_checksums_installs(self) -> None:
+        self.install_stored("0.3.0")
+
+
 class WithoutRevocationLists(ProceduresCase):
     def test_a_host_can_be_revoked(self) -> None:
         start_recorded(self, "0.2.0", [FIRST, EXTRA])

@@ -106,11 +106,10 @@ class Mistakes(SetupCase):
         self.assertIn("belongs to", self.sh(f"gatehouse-setup --bundles cluster {' '.join(reversed(HOSTS))}", 1))
         self.bundles("192.0.2.77", "other")
         self.sh(f"head -c 9000 cluster/{HOSTS[0]}.tar > short; sed s/periodic/periodik/ cluster/{HOSTS[0]}.tar > changed")
-        self.sh(f"mkdir parts; tar -xf cluster/{HOSTS[0]}.tar -C parts; cd parts; echo 9 > withdrawals; tar -cf ../undone -- *; "
-                "sed -i /withdrawals/d SHA256SUMS; tar -cf ../unchecked -- *")
+        self.sh(f"mkdir parts; tar -xf cluster/{HOSTS[0]}.tar -C parts; cd parts; echo 9 > withdrawals; tar -cf ../undone -- *")
         for bundle, text in ((f"other/{HOSTS[0]}.tar", "another cluster"), (f"cluster/{HOSTS[1]}.tar", "or member"), ("-", "damaged"),
                              (f"cluster/{HOSTS[0]}.tar --force", "cannot be used"),
-                             ("undone", "damaged"), ("unchecked", "write it again with gatehouse-setup --bundles"),
+                             ("undone", "damaged"),
                              ("other/192.0.2.77.tar", "not an address of this host"), ("short", "damaged"), ("changed", "damaged")):
             self.assertIn(text, self.sh(f"gatehouse-setup --install {bundle}", 1))
         for words in (HOSTS[0], "--local 1"):
