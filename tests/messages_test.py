@@ -52,6 +52,7 @@ NO_ENTRY = {
         "another host has the same short name; registering under the full name",
     ],
     "It accompanies a message that is listed, or is part of one": [
+        "acknowledged entries are missing from the log",
         "transferring leadership because the local disk is low on space",
         "transferring leadership because the database is damaged",
         " is damaged",
