@@ -20,7 +20,7 @@ uint64_t HandBacks::due_ms(const Attempt& attempt, uint64_t now_ms) {
     waited_ms = std::min(waited_ms, known->timeout_ms - left_ms);
   }
   const uint64_t hold_ms =
-      std::max(waited_ms < kNewMs ? 0 : waited_ms / 2, attempt.connecting ? kNewMs : 0);
+      std::max(waited_ms < kNewMs ? 0 : 3 * waited_ms, attempt.connecting ? kNewMs : 0);
   const uint64_t due = std::min(now_ms + hold_ms, latest_ms);
   known->expires_ms = std::max(known->expires_ms, due + kReturnMs);
   return due;

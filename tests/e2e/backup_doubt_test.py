@@ -112,8 +112,8 @@ class Doubt(backup_support.Case):
 
     def test_targets_that_would_lose_the_backup_are_refused(self) -> None:
         (member,) = self.members(1, backup=False)
-        for target, cause in ((f"{member.data_dir}/b", "inside the data directory"),
-                              (self.target / "$(B)", "variables are not expanded")):
+        for target, cause in ((f"{member.data_dir}/b", "inside the data directory"), (self.target / "$(B)", "variables are not expanded"),
+                              (self.target / "unmounted/b", "does not exist; mount or create it")):
             member.argv.append(f"--backup-to={target}")
             member.spawn()
             self.assertNotEqual(member.process.wait(30), 0)

@@ -103,6 +103,7 @@ struct GoClientInAnOutage : DuringAnOutage {
   std::vector<Recorder*> repeat_for(uint64_t ms,
                                     const std::vector<std::function<Recorder&()>>& starts) {
     std::vector<Recorder*> last;
+    last.reserve(starts.size());
     for (const auto& start : starts) last.push_back(&start());
     std::vector<int> attempts(starts.size(), 1);
     for (uint64_t passed = 0; passed < ms; passed += 25) {
@@ -123,6 +124,20 @@ struct GoClientInAnOutage : DuringAnOutage {
 
   const rpc::CallOptions go{.metadata = {{"client-api-version", "3.7"}}};
 };
+
+TEST_F(GoClientInAnOutage, ItsKeepAliveStreamEndsOnceARenewalCannotBeSent) {
+  const Recorder& early = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, go);
+  rig.sim.advance(1000);
+  stop_member();
+  EXPECT_FALSE(early.finished());
+  early.call->send(renewal(1));
+  const Recorder& late = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, go);
+  const Recorder& other_client = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)});
+  rig.sim.advance(500);
+  EXPECT_EQ(early.status(), kHandedBack);
+  EXPECT_EQ(late.status(), kHandedBack);
+  EXPECT_FALSE(other_client.finished());
+}
 
 TEST_F(GoClientInAnOutage, ItGetsItsCallsBackAtOnceAndOtherClientsDoNot) {
   stop_member();

@@ -22,9 +22,9 @@ size_t attempts_until(uint64_t end_ms, size_t endpoints, std::optional<uint64_t>
 }
 
 TEST(HandBacks, AGoClientsAttemptsOutlastTheOutage) {
-  EXPECT_LE(attempts_until(kHourMs, 1, std::nullopt), 35U);
+  EXPECT_LE(attempts_until(kHourMs, 1, std::nullopt), 20U);
   EXPECT_LT(attempts_until(24 * kHourMs, 1, std::nullopt), 100U);
-  for (const size_t endpoints : {1, 2, 3}) {
+  for (const size_t endpoints : {1, 2, 3, 5, 7}) {
     EXPECT_LT(attempts_until(kHourMs, endpoints, std::nullopt), 100U) << endpoints;
     for (const uint64_t deadline_ms : {uint64_t{100}, uint64_t{5000}, uint64_t{60'000}, kHourMs}) {
       EXPECT_LT(attempts_until(deadline_ms, endpoints, deadline_ms), 100U) << endpoints;
@@ -42,8 +42,8 @@ TEST(HandBacks, HoldsOnlyACallThatKeepsComingBack) {
   // Each follows attempts with fingerprint 1 and a deadline of 10 s, at 0 ms and at 200 ms.
   for (const Row& row : std::initializer_list<Row>{
            {"still new", {1, 10'000}, 225, 0},
-           {"the same call", {1, 10'000}, 400, 200},
-           {"without a deadline", {1}, 400, 200},
+           {"the same call", {1, 10'000}, 400, 1200},
+           {"without a deadline", {1}, 400, 1200},
            {"near its deadline", {1, 600}, 400, 150},
            {"another request", {2, 10'000}, 400, 0},
            {"a later deadline", {1, 10'400}, 400, 0},
