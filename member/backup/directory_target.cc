@@ -86,6 +86,17 @@ Status check_generation_link(const std::string& root, const std::string& path) {
           link + " is a link to no accessible directory; repair or remove it"};
 }
 
+// For a member that has yet to see a backup, this is the only sign of a share that is not mounted.
+Status check_parent(const std::string& root) {
+  std::error_code error;
+  const std::filesystem::path parent =
+      std::filesystem::absolute(root + "/..", error).lexically_normal();
+  if (std::filesystem::status(parent, error).type() != std::filesystem::file_type::not_found) {
+    return {};
+  }
+  return unavailable(root + ": " + parent.string() + " does not exist; mount or create it");
+}
+
 class DirectoryTarget final : public Target {
  public:
   DirectoryTarget(std::string root, CheckRoom check_room)
@@ -136,8 +147,10 @@ class DirectoryTarget final : public Target {
     return waiter_.wait<T>(file, transfer_timeout_ms(bytes), [&](const auto& deliver) {
       ++*running_;
       try {
-        std::thread([operation = std::move(operation), file, deliver, running = running_] {
-          T result = operation(file);
+        std::thread([operation = std::move(operation), file, deliver, running = running_,
+                     root = root_] {
+          const Status reachable = check_parent(root);
+          T result = reachable.ok() ? operation(file) : T(reachable);
           --*running;
           deliver(std::move(result));
         }).detach();
