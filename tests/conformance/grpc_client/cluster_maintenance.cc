@@ -85,36 +85,36 @@ void run_maintenance(Session& session) {
   auto cluster = pb::Cluster::NewStub(session.channel());
   session.call("member list", *cluster, &pb::Cluster::Stub::MemberList, pb::MemberListRequest());
   auto maintenance = pb::Maintenance::NewStub(session.channel());
-  using Stub = pb::Maintenance::Stub;
-  session.call("status", *maintenance, &Stub::Status, pb::StatusRequest());
+  using Maintenance = pb::Maintenance::Stub;
+  session.call("status", *maintenance, &Maintenance::Status, pb::StatusRequest());
   pb::AlarmRequest alarm;
-  session.call("alarms, none", *maintenance, &Stub::Alarm, alarm);
+  session.call("alarms, none", *maintenance, &Maintenance::Alarm, alarm);
   alarm.set_action(pb::AlarmRequest::ACTIVATE);
   alarm.set_memberid(99);
   alarm.set_alarm(pb::NOSPACE);
-  session.call("alarm on", *maintenance, &Stub::Alarm, alarm);
+  session.call("alarm on", *maintenance, &Maintenance::Alarm, alarm);
   auto kv = pb::KV::NewStub(session.channel());
   pb::PutRequest put;
   put.set_key("no space");
   session.call("put without space", *kv, &pb::KV::Stub::Put, put);
   pb::AlarmRequest get;
-  session.call("alarms", *maintenance, &Stub::Alarm, get);
+  session.call("alarms", *maintenance, &Maintenance::Alarm, get);
   alarm.set_action(pb::AlarmRequest::DEACTIVATE);
-  session.call("alarm off", *maintenance, &Stub::Alarm, alarm);
-  session.call("hash", *maintenance, &Stub::Hash, pb::HashRequest());
+  session.call("alarm off", *maintenance, &Maintenance::Alarm, alarm);
+  session.call("hash", *maintenance, &Maintenance::Hash, pb::HashRequest());
   pb::HashKVRequest hash;
-  session.call("hash of keys and values", *maintenance, &Stub::HashKV, hash);
+  session.call("hash of keys and values", *maintenance, &Maintenance::HashKV, hash);
   hash.set_revision(999999);
-  session.call("hash of a revision to come", *maintenance, &Stub::HashKV, hash);
-  session.call("defragment", *maintenance, &Stub::Defragment, pb::DefragmentRequest());
+  session.call("hash of a revision to come", *maintenance, &Maintenance::HashKV, hash);
+  session.call("defragment", *maintenance, &Maintenance::Defragment, pb::DefragmentRequest());
   if (!session.has_several_members()) {  // else it depends on whether the leader was asked
     pb::MoveLeaderRequest move;
     move.set_targetid(8);
-    session.call("move leader to nobody", *maintenance, &Stub::MoveLeader, move);
+    session.call("move leader to nobody", *maintenance, &Maintenance::MoveLeader, move);
   }
   pb::DowngradeRequest downgrade;
   downgrade.set_version("3.3.0");
-  session.call("downgrade", *maintenance, &Stub::Downgrade, downgrade);
+  session.call("downgrade", *maintenance, &Maintenance::Downgrade, downgrade);
   snapshot(session, *maintenance);
 }
 

@@ -26,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const transcode::Route& route : transcode::RouteTable::instance().routes()) {
     const auto fields = gateway::QueryFields::parse(route, query, {});
     std::string message;
-    const Status status = fields.apply("", message);
+    const Status status = fields.apply(message);
     CHECK(status.ok() || status.code() == StatusCode::kInvalidArgument);
   }
   return 0;
