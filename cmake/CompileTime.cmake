@@ -77,6 +77,6 @@ function(gatehouse_precompile target kind)
   endif()
   target_precompile_headers(${target} REUSE_FROM ${shared})
   # A target whose flags do not match parses the headers as usual.
-  target_link_libraries(${target} PRIVATE $<COMPILE_ONLY:${generated}>)
+  target_link_libraries(${target} PRIVATE $<COMPILE_ONLY:${generated}> $<COMPILE_ONLY:fmt::fmt>)
   target_compile_options(${target} PRIVATE -fpch-preprocess -Wno-error=invalid-pch)
 endfunction()
