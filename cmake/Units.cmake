@@ -18,8 +18,8 @@ endfunction()
 
 # The libraries of a row have the same options: all or none of them are COLD.
 # The simulator replaces some functions when it is linked (tests/sim/system/seams.cc). Their callers in other libraries must be in
-# another row, or they could inline the real function.
-gatehouse_merge(unit_common_base common_base common_codec common_env common_loop)
+# another row, or they could inline the real function, even through a virtual call. This keeps common_loop by itself.
+gatehouse_merge(unit_common_base common_base common_codec common_env)
 gatehouse_merge(unit_common_http common_http common_net common_web common_websocket)
 gatehouse_merge(unit_common_rpc common_httpio common_metrics common_rpc common_rpc_metrics common_trace)
 gatehouse_merge(unit_etcd etcd etcd_access etcd_canonical etcd_client etcd_live_record etcd_transcode)

@@ -3,8 +3,8 @@
 //
 // The proxy cannot know whether the client has another endpoint. If it has none, the call comes back
 // after 25 ms, and fails for good after 100 attempts. So a new call is handed back at once, and one
-// that keeps coming back is held for three times as long as it has waited. An hour then takes 10
-// attempts and 7 more for each proxy that the client lists.
+// that keeps coming back is held for three times as long as it has waited. An hour then takes 20
+// attempts with one proxy, and fewer than 100 with seven.
 //
 // Attempts carry no identifier. They count as one call if they have the same fingerprint and each
 // follows the last one closely, unless the deadline shows that the call is new. A mistake in that
