@@ -44,7 +44,8 @@ enum class VarintParse : uint8_t {
 
 // Takes one varint off the front of `in`. Unless kOk, `in` and `value` are left as they were.
 // An encoding with superfluous zero groups is taken, as protobuf does.
-inline VarintParse take_varint(std::string_view& in, uint64_t& value) {
+// It is always inlined, because a large unit exhausts the compiler's budget for that.
+[[gnu::always_inline]] inline VarintParse take_varint(std::string_view& in, uint64_t& value) {
   uint64_t result = 0;
   for (size_t i = 0; i < kMaxVarintBytes; ++i) {
     if (i == in.size()) return VarintParse::kTruncated;

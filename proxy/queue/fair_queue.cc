@@ -60,6 +60,7 @@ FairQueue::Slot& FairQueue::slot_for(const Demand& demand, size_t costly_client)
     return slots.emplace_back(
         Slot{demand.space, demand.region, std::make_unique<Group>(members_, demand.kind)});
   }
+  CHECK(unused != nullptr || all.lightest != nullptr);
   if (unused == nullptr) return *all.lightest;
   unused->region = demand.region;
   unused->space = demand.space;

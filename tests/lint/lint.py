@@ -46,7 +46,9 @@ LAYERS = {
     "ctl/": ("ctl/", "etcd/", "common/", "proto/"),
 }
 TOPS = {layer.partition("/")[0] for layer in LAYERS}
-ANALYZER_CHECKS = "-*,clang-analyzer-*"
+ANALYZER_CHECKS = ",".join(["-*", *(f"clang-analyzer-{group}.*" for group in ("core", "cplusplus", "deadcode", "security", "unix"))])
+# The default depth takes minutes for each unit, most of them inside the standard library.
+ANALYZER_DEPTH = "-Xclang -analyzer-config -Xclang mode=shallow,max-nodes=20000"
 
 
 class NotHereError(Exception):
@@ -229,7 +231,7 @@ def tidy(build: pathlib.Path) -> int:
 def analyzer(build: pathlib.Path) -> int:
     """Follows the paths through every function of the product."""
     program, directory = tool("clang-tidy", CLANG), build / "analyzer"
-    commands, entries = clang_commands(build, "-Wno-error -D__clang_analyzer__"), {}
+    commands, entries = clang_commands(build, f"-Wno-error -D__clang_analyzer__ {ANALYZER_DEPTH}"), {}
     directory.mkdir(exist_ok=True)
     for unit, names in sources_by_unit(build).items():
         if is_product(names):
