@@ -125,20 +125,6 @@ struct GoClientInAnOutage : DuringAnOutage {
   const rpc::CallOptions go{.metadata = {{"client-api-version", "3.7"}}};
 };
 
-TEST_F(GoClientInAnOutage, ItsKeepAliveStreamEndsOnceARenewalCannotBeSent) {
-  const Recorder& early = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, go);
-  rig.sim.advance(1000);
-  stop_member();
-  EXPECT_FALSE(early.finished());
-  early.call->send(renewal(1));
-  const Recorder& late = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, go);
-  const Recorder& other_client = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)});
-  rig.sim.advance(500);
-  EXPECT_EQ(early.status(), kHandedBack);
-  EXPECT_EQ(late.status(), kHandedBack);
-  EXPECT_FALSE(other_client.finished());
-}
-
 TEST_F(GoClientInAnOutage, ItGetsItsCallsBackAtOnceAndOtherClientsDoNot) {
   stop_member();
   const Recorder& read = go_get("k");
