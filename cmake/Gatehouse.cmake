@@ -18,6 +18,8 @@ if(GATEHOUSE_FUZZ)
   add_link_options(-fsanitize=address,undefined)
 elseif(GATEHOUSE_SANITIZE)
   add_compile_options(-fsanitize=${GATEHOUSE_SANITIZE} -fno-omit-frame-pointer)
+  # In C++26, GCC would initialize every temporary, and with a sanitizer it then reports some in fmt as uninitialized.
+  add_compile_options(-ftrivial-auto-var-init=uninitialized)
   if(GATEHOUSE_SANITIZE MATCHES "undefined")
     add_compile_options(-fno-sanitize-recover=all)
   endif()
