@@ -321,6 +321,7 @@ Result<std::vector<DirectoryEntry>> DiskFileSystem::list(const std::string& path
     const std::string_view name = entry->d_name;
     if (name == "." || name == "..") continue;
     struct stat about;
+    // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): an open directory has a descriptor
     if (::fstatat(::dirfd(directory), entry->d_name, &about, AT_SYMLINK_NOFOLLOW) != 0) {
       if (errno == ENOENT) continue;  // removed meanwhile
       problem = file_error("stat", join_path(path, name), errno);

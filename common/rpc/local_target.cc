@@ -477,6 +477,7 @@ LocalTarget::LocalTarget(const Server& server, env::Executor& executor, env::Pee
       next_turn_(executor, [this] { on_turn_end(); }) {}
 
 LocalTarget::~LocalTarget() {
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): the destructor unlinks the call
   while (first_ != nullptr) delete first_;
 }
 

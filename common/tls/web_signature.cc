@@ -277,6 +277,8 @@ Result<std::unique_ptr<WebSignature>> open_rsa_or_ecdsa(std::string_view algorit
   if (mbedtls_pk_get_bitlen(keys->verifier) == bits) {
     auto made = keys->signer != nullptr
                     ? EcdsaKey::create(*keys->signer, EcdsaKey::Kind::kPrivate)
+                    // A null key was refused above.
+                    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker)
                     : EcdsaKey::create(*keys->verifier, EcdsaKey::Kind::kPublic);
     if (!made.ok()) return unusable(made.status().message());
     key = *std::move(made);

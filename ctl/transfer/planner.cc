@@ -129,6 +129,7 @@ class Planner {
     text += quote(change.key);
     if (hides_values_) return text;
     text += ": ";
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a deleted key has a base
     if (!change.wanted) return text + show(*base);
     const Pair& wanted = *change.wanted;
     if (base == nullptr) return text + show(wanted);
@@ -194,6 +195,7 @@ class Planner {
     if (wanted != nullptr && wanted->lease() != 0) return {};
     if (current != nullptr && current->lease() != 0 && in_.flags.boolean("keep-leased")) return {};
     Change change;
+    // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): one of the two exists
     change.key = (wanted != nullptr ? wanted : current)->key();
     if (wanted != nullptr) change.wanted = *wanted;
     if (!change.is_satisfied_by(current)) report_conflict(change);

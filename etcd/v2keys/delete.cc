@@ -59,6 +59,7 @@ Step Delete::delete_directory(const mvccpb::KeyValue& first) {
   DeleteRangeRequest& range = *txn.add_success()->mutable_request_delete_range();
   range.set_key(key);
   range.set_range_end(layout_.behind(request_.path));
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
   return commit(
       std::move(txn), action_name(), request_.path, request_.path,
       [=, this](const TxnResponse& done) -> Step {

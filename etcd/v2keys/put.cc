@@ -138,6 +138,7 @@ Step Put::put_directory_end(const mvccpb::KeyValue& first) {
   put.set_key(key);
   put.set_lease(lease_);
   put.set_prev_kv(true);
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
   return commit(
       std::move(txn), recorded_action(), request_.path, request_.path,
       [=, this](const TxnResponse& done) -> Step {
@@ -211,6 +212,7 @@ Step PutInOrder::put(const std::string& child, int64_t index) {
   put.set_lease(lease_);
   if (!request_.directory) put.set_value(request_.value);
 
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
   return commit(
       std::move(txn), "create", child, request_.path,
       [=, this](const TxnResponse& done) -> Step {

@@ -51,6 +51,8 @@ int SkipList::random_height() {
 
 bool SkipList::empty() const { return head_[0].load(std::memory_order_acquire) == nullptr; }
 
+// A node is allocated with as many links as its height, although its type declares one.
+// NOLINTBEGIN(clang-analyzer-security.ArrayBound)
 void SkipList::add(Arena& arena, uint32_t number, std::string_view key, std::string_view value,
                    bool removed) {
   const int height = random_height();
@@ -100,6 +102,7 @@ const SkipList::Node* SkipList::lower_bound(std::string_view key) const {
   }
   return next;
 }
+// NOLINTEND(clang-analyzer-security.ArrayBound)
 
 Known SkipList::get(std::string_view key, uint32_t changes, std::string_view& value) const {
   const Node* node = lower_bound(key);

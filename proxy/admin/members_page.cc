@@ -61,6 +61,7 @@ class Statuses final : public http::StreamHandler {
     const std::string token = caller_.token();
     identity::Voucher* const voucher = parts_.upstream.options().voucher;
     const auto user = voucher != nullptr ? voucher->user_of(token) : std::nullopt;
+    // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): only a voucher gives a user
     return user ? voucher->token_for(*user) : token;
   }
 

@@ -94,6 +94,7 @@ Node* split(Node& node, bool append) {
 
 void add_child(Node& parent, size_t at, Node* child) {
   open_slot(parent, at);
+  // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the parent has a free slot
   inner_of(parent).children[at] = child;
   parent.least[at] = child->least[0];
 }
@@ -119,6 +120,7 @@ Node* put_below(Node*& slot, EntryRef& entry, EntryRef& replaced) {
       }
     }
     open_slot(*into, position);
+    // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): a full node was split above
     into->least[position] = std::move(entry);
     ++into->keys;
     return right;
@@ -384,6 +386,7 @@ EntryRef Tree::erase(std::string_view key) {
     release(root_);
     root_ = only;
   }
+  // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the tree had the key
   if (root_->used == 0) {
     release(root_);
     root_ = nullptr;

@@ -69,6 +69,7 @@ int request_upgrade(pid_t pid) {
   const std::string process = "process " + std::to_string(pid);
   const loop::SocketAddress address = control_address(pid);
   UniqueFd connection(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): it fails without a socket
   if (connect(connection.get(), address.get(), address.size()) != 0 ||
       peer_credentials(connection.get()).value_or(ucred{}).pid != pid) {
     return complain(kExitNoProxy, process + " is not a running proxy that supports upgrades");

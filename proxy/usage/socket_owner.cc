@@ -63,6 +63,7 @@ std::optional<SocketOwner> find_socket(const loop::SocketAddress& source,
     nlmsghdr header;
     inet_diag_msg socket;
   } response{};
+  // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): it fails without a socket
   if (::send(kernel.get(), &request, sizeof(request), 0) < 0 ||
       ::recv(kernel.get(), &response, sizeof(response), MSG_DONTWAIT) != sizeof(response) ||
       response.header.nlmsg_type != SOCK_DIAG_BY_FAMILY) {

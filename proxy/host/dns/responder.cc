@@ -43,6 +43,7 @@ std::string Responder::respond(std::string_view message, Transport transport,
   // It can wait only once, and an alias needs that for its target.
   const std::optional<Name> alias = external_alias(*query, found.response);
   if (kept_ && kept_->use(found.paths, awaited != nullptr && !alias)) {
+    // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): use() is true only if it may wait
     *awaited = kAwaitKept;
     return {};
   }
