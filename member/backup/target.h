@@ -33,7 +33,7 @@ class Target {
   virtual Status remove(const std::string& path) = 0;
   // Calls in flight and all later ones fail immediately.
   virtual void cancel() = 0;
-  // A member has begun to use this generation, which reaches `index`. See writer/seen_backup.h.
+  // A member uses this generation, which reaches `index`. See writer/seen_backup.h.
   virtual Status remember(const std::string& /*generation*/, uint64_t /*cluster_id*/,
                           uint64_t /*index*/) {
     return {};

@@ -245,6 +245,23 @@ class Targets(backup_support.Case):
         wait_for_backup(member, revision)
         self.assertEqual(pairs(self.restored()), pairs(member))
 
+    def test_a_stale_copy_below_the_mount_point(self):
+        member = self.member()
+        wait_for_backup(member, put(member, "a"))
+        member.stop()
+        stale = shutil.copytree(self.target, self.target.with_name("stale"))
+        member.start()
+        revision = put(member, "b")
+        member.stop()
+        share = self.target.rename(self.target.with_name("share"))
+        stale.rename(self.target)
+        member.start()
+        self.assert_logs(member, "no longer has the backup")
+        self.target.rename(stale)
+        share.rename(self.target)
+        wait_for_backup(member, revision)
+        self.assertEqual(pairs(self.restored()), pairs(member))
+
     def test_one_member_starts_a_new_backup_for_all(self):
         members = self.members(3)
         start_together(*members)

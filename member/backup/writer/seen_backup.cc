@@ -38,17 +38,30 @@ std::optional<SeenBackup> parse_seen_backup(const std::string& text) {
   return seen;
 }
 
+// A head may lag behind the log, and a slower writer may have set it back.
+Result<bool> reaches(Target& target, const std::string& generation, const Header& head,
+                     uint64_t index) {
+  if (head.last.index >= index) return true;
+  const Result<std::vector<SegmentName>> segments = list_segments(target, generation, 0);
+  GATEHOUSE_RETURN_IF_ERROR(segments.status());
+  return !segments->empty() && segments->back().last.index >= index;
+}
+
 Result<bool> holds_seen_backup(Target& target, const SeenBackup& seen) {
-  const Result<std::vector<std::string>> names = list_generations(target);
+  Result<std::vector<std::string>> names = list_generations(target);
   GATEHOUSE_RETURN_IF_ERROR(names.status());
-  if (std::ranges::contains(*names, seen.generation)) return true;
+  std::ranges::stable_partition(*names, [&](const auto& name) { return name == seen.generation; });
   for (const std::string& name : *names) {
     const Result<Object> head = read_object(target, Kind::kHead, head_path(name));
-    if (is_damage(head.status()) || is_unreadable(head.status())) continue;
-    GATEHOUSE_RETURN_IF_ERROR(head.status());
-    if (head->header.cluster_id == seen.cluster_id && head->header.last.index >= seen.index) {
-      return true;
+    if (is_damage(head.status()) || is_unreadable(head.status())) {
+      // The writer repairs or reports damage itself.
+      if (name == seen.generation) return true;
+      continue;
     }
+    GATEHOUSE_RETURN_IF_ERROR(head.status());
+    if (head->header.cluster_id != seen.cluster_id) continue;
+    const Result<bool> reached = reaches(target, name, head->header, seen.index);
+    if (!reached.ok() || *reached) return reached;
   }
   return false;
 }
@@ -100,8 +113,8 @@ class SeenBackupTarget final : public Target {
     if (!held.ok() || *held) return held.status();
     return unavailable(
         fmt::format("--backup-to {} no longer has the backup that this member has seen there "
-                    "(generation {}). Mount it, or start a new backup with: rm {}",
-                    directory_, seen->generation, record_));
+                    "(generation {}, up to index {}). Mount it, or start a new backup with: rm {}",
+                    directory_, seen->generation, seen->index, record_));
   }
 
   const std::unique_ptr<Target> target_;

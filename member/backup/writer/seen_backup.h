@@ -1,9 +1,9 @@
 // Keeps a member from backing up to the wrong disk. Without its share, a mount point is an ordinary
 // directory, and a backup there would look healthy and be lost with the host.
 //
-// The member therefore records the generation that it uses, in its data directory (../format.md).
-// The target must still have that generation, or one of the same cluster that reaches at least as
-// far: other members replace and prune generations while this one is down.
+// The member therefore records how far its backup reaches, in its data directory (../format.md).
+// The target must have a generation of the same cluster that reaches at least as far. It need not be
+// the same one, because other members replace and prune generations while this one is down.
 #pragma once
 
 #include <memory>

@@ -24,6 +24,8 @@ constexpr std::chrono::seconds kFlushTimeout{2};
 constexpr uint64_t kRetryPauseMs = 250;
 constexpr uint64_t kUploaderStepMs = 100;
 constexpr uint64_t kWarningIntervalMs = 30'000;
+// Each record of the backup's progress is a sync on the WAL's disk.
+constexpr uint64_t kRememberIntervalMs = 10'000;
 constexpr uint64_t kConfirmIntervalMs = kTimePrecisionMs / 4;
 constexpr int kUploaderNice = 10;
 
@@ -107,23 +109,32 @@ class ThreadedService final : public Service, private Source {
     name_this_thread("backup-log");
     LogShipper shipper(*this, buffer_, *target_, logger_, options_);
     uint64_t warned_ms = 0;
-    std::string remembered;
+    Remembered remembered;
     for (uint64_t pause_ms = 0; waiter_.sleep(pause_ms);) {
       const Status status = shipper.step();
-      report(remember_generation(shipper.state(), remembered), warned_ms);
+      report(remember(shipper.state(), remembered), warned_ms);
       report(status, warned_ms);
       pause_ms = !status.ok() ? kRetryPauseMs : shipper.has_backlog() ? 0 : LogShipper::kStepMs;
       publish(shipper.state(), status);
     }
     warned_ms = 0;
     report(shipper.flush(), warned_ms);
+    remembered.due_ms = 0;
+    report(remember(shipper.state(), remembered), warned_ms);
   }
 
-  Status remember_generation(const ShipperState& state, std::string& remembered) {
-    if (state.generation.empty() || state.generation == remembered) return {};
+  struct Remembered {
+    std::string generation;
+    uint64_t index = 0;
+    uint64_t due_ms = 0;  // of the next record for this generation
+  };
+
+  Status remember(const ShipperState& state, Remembered& last) {
+    const bool advanced = state.shipped.index > last.index && steady_ms() >= last.due_ms;
+    if (state.generation.empty() || (state.generation == last.generation && !advanced)) return {};
     GATEHOUSE_RETURN_IF_ERROR(
         target_->remember(state.generation, deps_->state.cluster.id(), state.shipped.index));
-    remembered = state.generation;
+    last = {state.generation, state.shipped.index, steady_ms() + kRememberIntervalMs};
     return {};
   }
 

@@ -35,7 +35,11 @@ class SeenBackupTest : public ::testing::Test {
   const std::string other_ = generation_name(2000, 1);
 };
 
-TEST_F(SeenBackupTest, TheDirectoryNeedsTheGenerationOrASuccessor) {
+TEST_F(SeenBackupTest, TheDirectoryMustReachAsFarAsTheMemberHasSeen) {
+  const std::pair lagging_head(head_path(seen_), head(kCluster, kIndex - 2));
+  const auto segment = [this](uint64_t index) {
+    return std::pair(SegmentName{kIndex - 2, {.index = index}}.path(seen_), std::string());
+  };
   const struct {
     const char* what;
     std::string location;
@@ -45,7 +49,10 @@ TEST_F(SeenBackupTest, TheDirectoryNeedsTheGenerationOrASuccessor) {
       {"empty", "/mnt/a b", {}, false},
       {"empty, spelled differently", "/mnt/./a b/", {}, false},
       {"another location", "/mnt/a", {}, true},
-      {"the generation", "/mnt/a b", {{head_path(seen_), "damaged"}}, true},
+      {"the generation", "/mnt/a b", {{head_path(seen_), head(kCluster, kIndex)}}, true},
+      {"a damaged head", "/mnt/a b", {{head_path(seen_), "damaged"}}, true},
+      {"a stale copy", "/mnt/a b", {lagging_head, segment(kIndex - 1)}, false},
+      {"a lagging head", "/mnt/a b", {lagging_head, segment(kIndex)}, true},
       {"a successor", "/mnt/a b", {{head_path(other_), head(kCluster, kIndex)}}, true},
       {"an older backup", "/mnt/a b", {{head_path(other_), head(kCluster, kIndex - 1)}}, false},
       {"another cluster", "/mnt/a b", {{head_path(other_), head(kCluster + 1, kIndex)}}, false},
