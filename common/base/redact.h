@@ -17,7 +17,13 @@ inline std::string redact_url_password(std::string text) {
   return text;
 }
 
-// The same for each URL in a message. A URL begins with its scheme and ends at white space.
+// Whether a list of addresses has a password. The path of a Unix socket may contain "@".
+inline bool has_url_password(const std::string& addresses) {
+  return !addresses.contains("unix:") && !addresses.contains("unixs:") &&
+         redact_url_password(addresses) != addresses;
+}
+
+// Masks the password of each URL in a message. A URL begins with its scheme and ends at white space.
 inline std::string redact_urls_in(std::string message) {
   for (size_t at = message.find("://"); at != std::string::npos; at = message.find("://", at + 1)) {
     const size_t length = message.find_first_of(" \t\n", at) - at;

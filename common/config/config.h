@@ -76,6 +76,8 @@ struct Option {
   bool beside_file = false;
   // kString: Settings::effective() shows "***" in its place.
   bool secret = false;
+  // kString, kList: holds addresses. A password in one is refused before the text is split.
+  bool addresses = false;
   // kDuration: also accepts days and weeks, which Go does not.
   bool days = false;
   // An item of Schema::items may give it, too.

@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/duration.h"
 #include "common/base/hex.h"
+#include "common/base/redact.h"
 #include "common/base/text_list.h"
 #include "common/config/values.h"
 
@@ -70,6 +71,9 @@ Status parse_by_type(const Option& option, std::string_view text, Value* value) 
 }  // namespace
 
 Result<Value> parse_value(const Option& option, std::string_view text) {
+  if (option.addresses && has_url_password(std::string(text))) {
+    return invalid_argument("a URL cannot have a password");
+  }
   Value value;
   GATEHOUSE_RETURN_IF_ERROR(parse_by_type(option, text, &value));
   if (option.validate) GATEHOUSE_RETURN_IF_ERROR(option.validate(value));
@@ -100,7 +104,7 @@ std::string value_text(Type type, const Value& value) {
 
 std::string quote(std::string_view text) {
   std::string result = "\"";
-  for (const char c : text) {
+  for (const char c : redact_url_password(std::string(text))) {
     if (c == '"' || c == '\\') {
       result += '\\';
       result += c;

@@ -12,7 +12,7 @@ namespace gatehouse::config {
 // with what.
 Result<Value> parse_value(const Option& option, std::string_view text);
 
-// Go's %q, close enough for messages.
+// Quotes like Go's %q, for messages. The password of a URL is masked.
 std::string quote(std::string_view text);
 
 // The variable of an option, "" when it has none.

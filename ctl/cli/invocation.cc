@@ -231,7 +231,7 @@ Exit Invocation::endpoints(std::vector<std::string>& list) const {
   }
   // Many commands print their endpoints. The list is joined because a password may have a comma.
   const std::string all = join_with(list, ",");
-  if (!all.contains("unix:") && !all.contains("unixs:") && redact_url_password(all) != all) {
+  if (has_url_password(all)) {
     return bad_arguments(fmt::format("--endpoints {}: a URL cannot have a password; use --user",
                                      redact_url_password(all)));
   }

@@ -57,8 +57,13 @@ Status above_zero(const Value& value) {
 OptionList listening() {
   const std::string group = "Client connections";
   return {
-      {"listen-addr", Type::kList, "127.0.0.1:23790", group,
-       "comma-separated addresses to listen on for gRPC, REST and HTTP: host:port or unix:///path"},
+      {.name = "listen-addr",
+       .type = Type::kList,
+       .default_text = "127.0.0.1:23790",
+       .group = group,
+       .help = "comma-separated addresses to listen on for gRPC, REST and HTTP: host:port or "
+               "unix:///path",
+       .addresses = true},
       {"advertise-client-url", Type::kString, "", group,
        "address returned by MemberList; defaults to the first --listen-addr, with https:// if "
        "the proxy serves TLS; set it to \"\" to return the members' addresses"},
@@ -211,8 +216,12 @@ OptionList client_tls() {
 OptionList members() {
   const std::string group = "Upstream cluster";
   return {
-      {"endpoints", Type::kList, "127.0.0.1:2379", group,
-       "comma-separated member endpoints: host:port, http://, https:// or unix:///path"},
+      {.name = "endpoints",
+       .type = Type::kList,
+       .default_text = "127.0.0.1:2379",
+       .group = group,
+       .help = "comma-separated member endpoints: host:port, http://, https:// or unix:///path",
+       .addresses = true},
       {.name = "endpoints-auto-sync-interval",
        .type = Type::kDuration,
        .default_text = "0",
@@ -233,9 +242,13 @@ OptionList members() {
        .choices = {"round_robin", "least_request"}},
       {"experimental-serializable-ordering", Type::kBool, "false", group,
        "keep the revisions of each client's serializable reads monotonic across members"},
-      {"preferred-endpoints", Type::kList, "", group,
-       "endpoints to prefer, such as those in the same zone, while at least half of them are "
-       "healthy"},
+      {.name = "preferred-endpoints",
+       .type = Type::kList,
+       .group = group,
+       .help =
+           "endpoints to prefer, such as those in the same zone, while at least half of them are "
+           "healthy",
+       .addresses = true},
       {"max-requests-per-member", Type::kUint32, "0", group,
        "maximum number of in-flight requests per member, excluding watches; 0 means unlimited"},
       {.name = "slow-start-window",

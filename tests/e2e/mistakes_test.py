@@ -184,11 +184,15 @@ class Flags(support.Case):
                  ["env", f"ETCD_JOIN={url}", member_program()],
                  [GATEHOUSECTL, f"--endpoints={url}", "endpoint", "health"], [GATEHOUSECTL, f"--endpoints={url}", "--debug", "get", "a"],
                  [GATEHOUSECTL, "service", "list", f"--proxy={url}"]]
+        for odd in ("https://app:sesame,sesame@h:1", "https://app:sesame sesame@h:1", "http://a:1,app:sesame/sesame@h:1"):
+            lines += [[support.PROXY, f"--endpoints={odd}"], [support.PROXY, "gateway", "start", f"--endpoints={odd}"],
+                      [member_program(), f"--listen-client-urls={odd}"], ["env", f"ETCD_JOIN={odd}", member_program()],
+                      [GATEHOUSECTL, f"--endpoints={odd}", "get", "a"]]
         for words in lines:
             with self.subTest(words):
                 done = command(*words)
                 self.assertNotEqual(done.returncode, 0)
-                self.assertIn("app:***@", done.stdout + done.stderr)
+                self.assertIn(":***@", done.stdout + done.stderr)
                 self.assertNotIn("sesame", done.stdout + done.stderr)
 
     def test_a_list_with_spaces_is_told_to_use_commas(self):
