@@ -16,9 +16,11 @@
 #include "etcd/client/methods.h"
 #include "etcd/errors.h"
 #include "etcd/fields.h"
+#include "etcd/go_client.h"
 #include "etcd/stream_loss.h"
 #include "proto/rpc.pb.h"
 #include "proxy/services/resumption.h"
+#include "proxy/upstream/hand_backs.h"
 
 namespace gatehouse::services {
 
@@ -51,6 +53,7 @@ class KeepAlives::Call final : public rpc::ServerHandler {
     service_.metrics_.keepalives_in.add();
     ++service_.waiting_;
     renewals_.push_back({.lease = *lease});
+    if (reopens_ && !hand_back_.armed()) hand_back_.arm(upstream::HandBacks::kNewMs);
     Stream& stream = choose_stream();
     stream.unanswered.push_back(&renewals_.back());
     if (stream.call) {
@@ -189,6 +192,13 @@ class KeepAlives::Call final : public rpc::ServerHandler {
     finish(status, result.trailing);
   }
 
+  // The client's leases may still be renewed at its next endpoint.
+  void hand_back_if_cut_off() {
+    if (renewals_.empty()) return;
+    if (!service_.upstream_.holds_calls()) return hand_back_.arm(upstream::HandBacks::kNewMs);
+    finish(etcd::kNoConnection.status());
+  }
+
   // Sends the responses that are due, and reads the next request if there is room for it.
   void proceed() {
     for (; !renewals_.empty() && renewals_.front().response; renewals_.pop_front()) {
@@ -222,6 +232,8 @@ class KeepAlives::Call final : public rpc::ServerHandler {
 
   rpc::ServerCall& client_;
   KeepAlives& service_;
+  const bool reopens_ = etcd::reopens_stream(client_.metadata());
+  env::Timer hand_back_{client_.executor(), [this] { hand_back_if_cut_off(); }};
   std::list<Renewal> renewals_;  // in the client's order
   client_memory::Hold memory_;
   std::vector<std::unique_ptr<Stream>> streams_;

@@ -9,6 +9,7 @@
 #include "common/base/limit.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
+#include "etcd/go_client.h"
 #include "proxy/mirror/decision.h"
 #include "proxy/services/watch_sequencer.h"
 #include "proxy/services/watch_wire.h"
@@ -337,8 +338,14 @@ void WatchService::look_for_leader() {
     if (feed_refused || (refused && needs_leader_watch(each))) reported.push_back(&mirror);
   }
   std::vector<WatchCall*> ended;
+  std::vector<WatchCall*> handed_back;
+  const bool outage = any && upstream_.holds_calls();
   for (WatchCall* call : calls_) {
     if (!call->wants_leader()) continue;
+    if (outage && etcd::reopens_stream(call->client().metadata())) {
+      handed_back.push_back(call);
+      continue;
+    }
     if (!reader_.member_answers()) call->forward_creation();
     const auto feeds = [call](const Mirror* each) { return call->sequencer().is_fed_by(*each); };
     if ((std::ranges::any_of(reported, feeds) && !outlasts_election(call->client(), upstream_)) ||
@@ -347,6 +354,7 @@ void WatchService::look_for_leader() {
     }
   }
   for (WatchCall* call : ended) call->sequencer().finish(etcd::errors::kNoLeader.status());
+  for (WatchCall* call : handed_back) call->sequencer().stop(etcd::kNoConnection.status());
   if (any) leader_timer_.arm(kLeaderLookMs);
 }
 

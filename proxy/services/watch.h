@@ -17,7 +17,8 @@
 // and refused the watch of one of its mirrors for that reason. A LeaderWatch stands in for the
 // watch of a borrowed mirror, which outlasts a lost quorum, and for one that has been interrupted.
 // The stream also ends when a mirror has had neither a watch nor a sign of a quorum for three
-// seconds, except early in an outage.
+// seconds, except early in an outage. A Go client gets such a stream back during an outage, so that
+// it can try another proxy.
 #pragma once
 
 #include <cstdint>

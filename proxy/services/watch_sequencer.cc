@@ -317,10 +317,10 @@ void WatchSequencer::prepare_stop() {
   begin_progress();
 }
 
-void WatchSequencer::stop() {
+void WatchSequencer::stop(const Status& status) {
   if (!open_) return;
   send_resume_points();
-  finish(etcd::errors::kStopped.status());
+  finish(status);
 }
 
 void WatchSequencer::on_member_finished(const rpc::CallResult& result) {

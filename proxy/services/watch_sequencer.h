@@ -38,6 +38,7 @@
 #include "common/debug/part.h"
 #include "common/env/lifetime.h"
 #include "etcd/access_grant.h"
+#include "etcd/errors.h"
 #include "proxy/mirror/reader.h"
 #include "proxy/mirror/watch_group.h"
 #include "proxy/services/grant_checks.h"
@@ -116,8 +117,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
 
   // Brings the watchers up to date and then calls stop(). That may never happen.
   void prepare_stop();
-  // Sends each watcher its resume point, and ends the stream because the proxy is stopping.
-  void stop();
+  // Sends each watcher its resume point, and ends the stream with an error that clients resume after.
+  void stop(const Status& status = etcd::errors::kStopped.status());
   void finish(const Status& status, const rpc::Metadata& trailing = {});
   // Drops all watchers and sends nothing more.
   void close();

@@ -114,6 +114,19 @@ class Upstreams(support.Case):
         for words in (("put", "k", "v"), ("get", "k")):
             self.assertIn("connection refused", cluster.try_ctl(neither, "--command-timeout=1s", *words, program=cluster.GATEHOUSECTL)[2])
 
+    def test_a_lock_stays_held_beside_a_proxy_that_reaches_no_member(self):
+        members = self.enterContext(EtcdCluster(1, kind=OURS))
+        both = f"{self.cut_off_proxy().endpoint},{self.proxy(members.endpoints).endpoint}"
+        etcdctl = cluster.oracle_bin() / "etcdctl"
+        holders = [self.daemon(etcdctl, f"--endpoints={both}", "lock", "--ttl=4", f"lock{i}", name=f"holder{i}") for i in range(6)]
+        wait_for(lambda: self.count_locks(members) == len(holders), "the locks")
+        with self.assertRaises(subprocess.TimeoutExpired):
+            holders[0].process.wait(6)
+        self.assertEqual(self.count_locks(members), len(holders))
+
+    def count_locks(self, members):
+        return int(post(members.leader(), "/v3/kv/range", {"key": "bG9jaw==", "range_end": "bG9jbA=="}).get("count", 0))
+
     @needs_go
     def test_a_go_client_leaves_a_proxy_that_reaches_no_member(self):
         members = self.enterContext(EtcdCluster(1, kind=OURS))

@@ -125,6 +125,31 @@ struct GoClientInAnOutage : DuringAnOutage {
   const rpc::CallOptions go{.metadata = {{"client-api-version", "3.7"}}};
 };
 
+TEST_F(GoClientInAnOutage, ItGetsBackTheStreamsThatRequireALeader) {
+  rpc::CallOptions go_with_leader = go;
+  go_with_leader.metadata.emplace_back("hasleader", "true");
+  const auto open = [this](const rpc::CallOptions& options) {
+    return std::vector{&stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)}, options),
+                       &stream(*proxied, client::kWatch.path, {watch("w")}, options),
+                       &stream(*proxied, client::kWatch.path, {watch("/m/k")}, options)};
+  };
+  const std::vector<Recorder*> early = open(go_with_leader);
+  rig.sim.advance(1000);
+  for (const Recorder* each : early) EXPECT_FALSE(each->finished());
+  stop_member();
+  early.front()->call->send(renewal(1));
+  const std::vector<Recorder*> late = open(go_with_leader);
+  const std::vector<Recorder*> without_leader = open(go);
+  const std::vector<Recorder*> other_client = open({.metadata = {{"hasleader", "true"}}});
+  rig.sim.advance(1000);
+  for (size_t i = 0; i < early.size(); ++i) {
+    EXPECT_EQ(early[i]->status(), kHandedBack) << i;
+    EXPECT_EQ(late[i]->status(), kHandedBack) << i;
+    EXPECT_FALSE(without_leader[i]->finished()) << i;
+    EXPECT_FALSE(other_client[i]->finished()) << i;
+  }
+}
+
 TEST_F(GoClientInAnOutage, ItGetsItsCallsBackAtOnceAndOtherClientsDoNot) {
   stop_member();
   const Recorder& read = go_get("k");
