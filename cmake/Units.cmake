@@ -39,11 +39,11 @@ gatehouse_merge(unit_member_peers member_admin member_bootstrap member_history m
 gatehouse_merge(unit_member_run member_autopilot member_autopilot_policy member_run)
 
 gatehouse_merge(unit_proxy_upstream proxy_identity proxy_limits proxy_queue proxy_upstream)
-gatehouse_merge(unit_proxy_mirror proxy_feed proxy_mirror proxy_mirrored_records)
-gatehouse_merge(unit_proxy_dns proxy_catalog proxy_dns proxy_dns_message proxy_dns_records proxy_key_space)
+gatehouse_merge(unit_proxy_mirror proxy_feed proxy_keys proxy_mirror proxy_mirrored_records)
+gatehouse_merge(unit_proxy_dns proxy_sources proxy_dns proxy_dns_message proxy_dns_records proxy_key_space)
 gatehouse_merge(unit_proxy_options proxy_declarations proxy_options proxy_templates proxy_templates_render proxy_upgrade)
-gatehouse_merge(unit_proxy_host proxy_agent proxy_checks proxy_host_records proxy_registration)
-gatehouse_merge(unit_proxy_run proxy_admin proxy_discovery proxy_layer4 proxy_locks proxy_run proxy_usage)
+gatehouse_merge(unit_proxy_host proxy_agent proxy_checks proxy_host_records proxy_advertise)
+gatehouse_merge(unit_proxy_run proxy_admin proxy_discovery proxy_layer4 proxy_certificate_locks proxy_run proxy_usage)
 
 gatehouse_merge(unit_sim_hosts sim_kernel sim_member_host sim_proxy_host)
 gatehouse_merge(unit_sim_raft sim_history sim_life sim_process)
@@ -63,14 +63,14 @@ gatehouse_merge(tests_member member_admin_test member_api_lock_election_test tes
                 test_member_backup_s3 test_member_certificate_names test_member_corruption_check test_member_history
                 test_member_integrity test_member_options test_member_peer_proof test_member_raft test_member_snap test_member_usage
                 test_member_wal)
-gatehouse_merge(tests_proxy test_proxy_agent test_proxy_catalog test_proxy_dns test_proxy_key_space test_proxy_layer4
-                test_proxy_limits test_proxy_mirror_decision test_proxy_options test_proxy_registration test_proxy_reload
+gatehouse_merge(tests_proxy test_proxy_agent test_proxy_sources test_proxy_dns test_proxy_key_space test_proxy_layer4
+                test_proxy_limits test_proxy_mirror_decision test_proxy_options test_proxy_advertise test_proxy_reload
                 test_proxy_templates test_proxy_upgrade test_proxy_waves)
 gatehouse_merge(tests_tools crash_ledger_test test_ctl test_ctl_transfer)
 gatehouse_merge(tests_member_store test_member_backend test_member_lease test_member_mvcc test_member_watch)
 gatehouse_merge(tests_member_cluster test_member_backup test_member_membership test_member_raft_simulation test_member_replica
                 test_member_transport)
-gatehouse_merge(tests_proxy_requests test_proxy_mirror test_proxy_queue test_proxy_services test_proxy_upstream)
+gatehouse_merge(tests_proxy_requests test_proxy_keys test_proxy_mirror test_proxy_queue test_proxy_api test_proxy_upstream)
 gatehouse_merge(tests_bench bench_figures_test bench_load_test bench_requests_test sim_linearizability_test)
 
 # gatehouse_target_of(variable name): the target that compiles this library or test suite.

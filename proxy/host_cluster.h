@@ -4,14 +4,14 @@
 #pragma once
 
 #include "etcd/client/txn_splitter.h"
-#include "proxy/host/catalog/cluster.h"
+#include "proxy/host/sources/cluster.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/releases.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::proxy {
 
-class HostCluster final : public catalog::Cluster {
+class HostCluster final : public sources::Cluster {
  public:
   // The upstream outlives it and its calls.
   explicit HostCluster(upstream::Upstream& upstream) : upstream_(upstream) {}

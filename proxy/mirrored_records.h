@@ -9,19 +9,19 @@
 #include <memory>
 #include <string>
 
-#include "proxy/host/catalog/record_source.h"
+#include "proxy/host/sources/record_source.h"
 #include "proxy/mirror/mirror.h"
 
 namespace gatehouse::proxy {
 
-class MirroredRecords final : public catalog::RecordSource {
+class MirroredRecords final : public sources::RecordSource {
  public:
   // `mirrors` has an internal one. Both outlive it.
   MirroredRecords(env::Executor& executor, const mirror::Mirrors& mirrors);
   ~MirroredRecords() override;
 
   bool refresh() override;
-  const mirror::Tree& keys() const override { return view_->tree; }
+  const keys::Tree& keys() const override { return view_->tree; }
   int64_t revision() const override { return view_->revision; }
   Status availability() const override;
   void set_listener(std::function<void()> listener) override { listener_ = std::move(listener); }

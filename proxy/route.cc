@@ -13,11 +13,11 @@
 #include "etcd/errors.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
+#include "proxy/api/write.h"
 #include "proxy/host/agent.h"
 #include "proxy/host/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/mirrored_records.h"
-#include "proxy/services/write.h"
 #include "proxy/upstream/releases.h"
 
 namespace gatehouse::proxy {
@@ -186,16 +186,15 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
     key_space_.emplace(options.key_namespace);
     confined_.emplace(options.server);
   }
-  services::Options services = options.services;
+  api::Options services = options.services;
   services.registered = &shared.registered;
   if (shared.order) services.order = &*shared.order;
-  services::add_services(confined_ ? *confined_ : server_, upstream_, services, keep_alives_,
-                         from_mirrors_);
+  api::add_services(confined_ ? *confined_ : server_, upstream_, services, keep_alives_,
+                    from_mirrors_);
   if (shared.voucher) {
-    certificate_locks_.emplace(confined_ ? *confined_ : server_, upstream_, services.limits,
-                               shared.mirrors.any()
-                                   ? services::floor_raiser(from_mirrors_.reader, /*keys=*/true)
-                                   : nullptr);
+    certificate_locks_.emplace(
+        confined_ ? *confined_ : server_, upstream_, services.limits,
+        shared.mirrors.any() ? api::floor_raiser(from_mirrors_.reader, /*keys=*/true) : nullptr);
   }
   if (confined_) key_space::add_confined(server_, *confined_, *key_space_);
   if (options.feeds_mirrors && shared.mirrors.any()) {

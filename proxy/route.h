@@ -29,15 +29,15 @@
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
+#include "proxy/advertise/roster.h"
+#include "proxy/api/services.h"
 #include "proxy/call_log.h"
 #include "proxy/host/api.h"
+#include "proxy/identity/certificate_locks.h"
 #include "proxy/identity/voucher.h"
 #include "proxy/key_space/key_space.h"
-#include "proxy/locks/certificate_locks.h"
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
-#include "proxy/registration/roster.h"
-#include "proxy/services/services.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/endpoint_table.h"
 #include "proxy/upstream/member_sync.h"
@@ -51,7 +51,7 @@ struct RouteOptions {
   std::vector<std::string> hosts;  // whose requests are its own; canonical
   upstream::Options upstream;      // the route adds its dialers, account, voucher and table
   rpc::SubchannelOptions connection;
-  services::Options services;
+  api::Options services;
   rpc::ServerLimits server;
   std::shared_ptr<etcd::TokenCache::Tokens> shared_tokens;  // null: each loop has its own
   gateway::Limits gateway;
@@ -93,10 +93,10 @@ struct Shared {
   std::unique_ptr<loop::LoopThreads> disk_thread;
   std::unique_ptr<mirror::CopyDirectory> mirror_copies;
   const mirror::Metrics mirror_metrics{registry};
-  std::optional<services::Order> order;             // --experimental-serializable-ordering
+  std::optional<api::Order> order;                  // --experimental-serializable-ordering
   std::optional<upstream::Account> account;         // the proxy's own, where it has one
   std::unique_ptr<identity::Voucher> voucher;       // where certificates name users
-  registration::Roster registered;                  // empty without --resolver-prefix
+  advertise::Roster registered;                     // empty without --resolver-prefix
   // Towards members; null where no endpoint wants TLS. The second offers HTTP/1.1 only.
   std::unique_ptr<tls::ReloadingContext> member_tls;
   std::unique_ptr<tls::ReloadingContext> member_http_tls;
@@ -123,7 +123,7 @@ class Route {
   // The proxy is stopping: after a moment, ends watches and waiting Lock and Campaign calls.
   void end_waiting_calls();
 
-  services::WatchService& watches() { return from_mirrors_.watch; }
+  api::WatchService& watches() { return from_mirrors_.watch; }
   gateway::Gateway& rest() { return gateway_; }
   v2keys::Service* v2() { return v2_.get(); }  // null without --enable-v2
   const admin::Context& admin_context() const { return admin_; }
@@ -161,10 +161,10 @@ class Route {
   std::optional<rpc::Server> confined_;           // the services, then: `server_` has them within it
   rpc::Server server_;
   upstream::Upstream upstream_;
-  services::KeepAlives keep_alives_;
-  services::FromMirrors from_mirrors_;
+  api::KeepAlives keep_alives_;
+  api::FromMirrors from_mirrors_;
   std::optional<mirror::Keeper> keeper_;  // of the loop that feeds them
-  std::optional<locks::CertificateLocks> certificate_locks_;
+  std::optional<identity::CertificateLocks> certificate_locks_;
   rpc::LocalTarget local_;
   etcd::TokenCache tokens_{local_, options_.shared_tokens};
   etcd::PasswordTarget with_passwords_{loop_, local_, tokens_};

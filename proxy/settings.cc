@@ -16,7 +16,7 @@
 #include "common/tls/self_signed.h"
 #include "etcd/gateway/refusal.h"
 #include "etcd/stall_timeout.h"
-#include "proxy/discovery/discovery.h"
+#include "proxy/upstream/discovery.h"
 
 namespace gatehouse::proxy {
 
@@ -79,7 +79,7 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.services.limits = {destination.max_send_bytes, destination.max_recv_bytes};
   route.services.advertise_client_url = destination.advertise_client_url;
   if (const uint64_t max_age_ms = ms(destination.max_stale_permissions); max_age_ms > 0) {
-    route.services.stale_permissions = std::make_shared<services::StalePermissions>(max_age_ms);
+    route.services.stale_permissions = std::make_shared<api::StalePermissions>(max_age_ms);
     route.shared_tokens = std::make_shared<etcd::TokenCache::Tokens>();
   }
   route.key_namespace = destination.key_namespace;
@@ -173,7 +173,7 @@ Status load_member_tls(const Destination& destination, const std::vector<std::st
   return Status();
 }
 
-registration::Registration::Options registration_options(const Options& options) {
+advertise::Registration::Options registration_options(const Options& options) {
   char host_name[HOST_NAME_MAX + 1] = {};
   gethostname(host_name, HOST_NAME_MAX);
   return {options.resolver_prefix, options.resolver_address, host_name, options.resolver_ttl_s};

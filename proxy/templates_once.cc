@@ -77,7 +77,7 @@ Result<templates::Snapshots> read_template_inputs(Options options, const Templat
     if (!host_address.empty() || std::ranges::all_of(selected, renders)) loop.stop();
   };
   HostCluster cluster(route.members());
-  catalog::MemoryLimit limit(agent_options(options).max_input_bytes);
+  sources::MemoryLimit limit(agent_options(options).max_input_bytes);
   const templates::InputFeed feed(cluster, limit, where, selected, saved,
                                   [&](templates::Snapshots all) {
                                     snapshots.merge(all);

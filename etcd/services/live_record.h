@@ -38,7 +38,7 @@ struct LiveRecord {
   std::vector<std::string> tags;
   std::map<std::string, std::string> meta;
   std::string owner;    // see records.h
-  uint32_t keep_s = 0;  // see proxy/host/catalog/kept_instances.h
+  uint32_t keep_s = 0;  // see proxy/host/sources/kept_instances.h
   // It has every field that a proxy always writes: priority, weight, ttl and, with a port, "Addr".
   bool in_proxys_form = false;
 };

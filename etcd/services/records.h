@@ -3,7 +3,7 @@
 //   /skydns/local/cluster/db/a          a healthy instance (live_record.h)
 //   /skydns-status/local/cluster/db/b   a failing or drained one: {"state":…,"address":…,…}
 //   /skydns-status/local/cluster/db/a#keep   a copy of the first, on a longer lease. It outlives
-//                                       the first only if that has expired (proxy/host/catalog)
+//                                       the first only if that has expired (proxy/host/sources)
 //   /skydns-hosts/groups/GROUP          the services that a group may register: "web api"
 //   /skydns-hosts/alive/ID              a checksum of the next, on the host's lease
 //   /skydns-hosts/known/ID              {"host_name":…,"instances":{PATH:{…}}}, without a lease

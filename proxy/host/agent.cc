@@ -23,8 +23,8 @@ int64_t first_expiry(const tls::ReloadingContext& context) {
 
 }  // namespace
 
-Agent::Agent(loop::EventLoop& loop, catalog::Cluster& cluster, AgentOptions options,
-             metrics::Registry& registry, Store& store, registration::Roster& roster)
+Agent::Agent(loop::EventLoop& loop, sources::Cluster& cluster, AgentOptions options,
+             metrics::Registry& registry, Store& store, advertise::Roster& roster)
     : loop_(loop),
       cluster_(cluster),
       options_(std::move(options)),
@@ -35,7 +35,7 @@ Agent::Agent(loop::EventLoop& loop, catalog::Cluster& cluster, AgentOptions opti
       tls_dialers_(loop, kDialTimeoutMs, logger_) {}
 
 Result<net::Address> Agent::listen_for_dns(const net::Address& address, dns::Zones zones,
-                                           catalog::RecordSource& records,
+                                           sources::RecordSource& records,
                                            loop::ListeningSockets* sockets) {
   dns_ =
       std::make_unique<dns::Server>(loop_, std::move(zones), records, cluster_, kept_, registry_);
@@ -52,13 +52,13 @@ void Agent::begin(const std::string& inherited) {
   services_->take_over(inherited);
   if (!options_.resolver) return;
   const std::string prefix = options_.resolver->prefix + '/';
-  proxy_records_ = std::make_unique<catalog::PrefixSet>(
-      cluster_, input_limit_, catalog::PrefixSet::Copies{{prefix, {}}},
+  proxy_records_ = std::make_unique<sources::PrefixSet>(
+      cluster_, input_limit_, sources::PrefixSet::Copies{{prefix, {}}},
       [this, prefix](const auto& copies) {
-        roster_.set(catalog::values_of(copies.at(prefix).pairs, prefix));
+        roster_.set(sources::values_of(copies.at(prefix).pairs, prefix));
       });
   own_record_ =
-      std::make_unique<registration::Registration>(loop_, cluster_, *options_.resolver, logger_);
+      std::make_unique<advertise::Registration>(loop_, cluster_, *options_.resolver, logger_);
 }
 
 void Agent::declare(const Declared& declared) {

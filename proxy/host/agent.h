@@ -1,6 +1,6 @@
 // Agent: what a proxy does for its host. It checks and registers the host's services, answers DNS,
 // renders templates, and registers the proxy itself. It is a client of the proxy: it reaches the
-// members only through a catalog::Cluster, and no other client's request passes through it.
+// members only through a sources::Cluster, and no other client's request passes through it.
 //
 //   off duty ── begin() ──> on duty ── hand_over() ──> off duty
 //                              └────── withdraw() ───> finished
@@ -22,6 +22,8 @@
 #include "common/metrics/metrics.h"
 #include "common/net/tcp_dialer.h"
 #include "common/tls/reloading_context.h"
+#include "proxy/advertise/registration.h"
+#include "proxy/advertise/roster.h"
 #include "proxy/host/checks/tls_dialers.h"
 #include "proxy/host/declarations/store.h"
 #include "proxy/host/dns/server.h"
@@ -30,8 +32,6 @@
 #include "proxy/host/registration/host_address.h"
 #include "proxy/host/registration/local_services.h"
 #include "proxy/host/templates/templates.h"
-#include "proxy/registration/registration.h"
-#include "proxy/registration/roster.h"
 
 namespace gatehouse::agent {
 
@@ -40,7 +40,7 @@ struct AgentOptions {
   std::string host_address;  // "": the one from which the members are reached
   std::string key_namespace;
   size_t max_input_bytes = SIZE_MAX;                            // of all templates together
-  std::optional<registration::Registration::Options> resolver;  // --resolver-prefix
+  std::optional<advertise::Registration::Options> resolver;     // --resolver-prefix
   const tls::ReloadingContext* member_tls = nullptr;            // outlives the agent
   templates::FailingFiles* failing_files = nullptr;             // likewise; required
   HostProblems* problems = nullptr;                             // likewise; required
@@ -49,15 +49,15 @@ struct AgentOptions {
 class Agent {
  public:
   // All references outlive it. It keeps `roster` current if it has `options.resolver`.
-  Agent(loop::EventLoop& loop, catalog::Cluster& cluster, AgentOptions options,
-        metrics::Registry& registry, Store& store, registration::Roster& roster);
+  Agent(loop::EventLoop& loop, sources::Cluster& cluster, AgentOptions options,
+        metrics::Registry& registry, Store& store, advertise::Roster& roster);
 
   // May be called on any thread.
   env::Executor& executor() const { return loop_; }
 
   // At most once. `records` outlives the agent. See dns::Server::listen().
   Result<net::Address> listen_for_dns(const net::Address& address, dns::Zones zones,
-                                      catalog::RecordSource& records,
+                                      sources::RecordSource& records,
                                       loop::ListeningSockets* sockets);
   dns::Server* dns() const { return dns_.get(); }  // null without listen_for_dns()
 
@@ -91,24 +91,24 @@ class Agent {
   void publish_problems();
 
   loop::EventLoop& loop_;
-  catalog::Cluster& cluster_;
+  sources::Cluster& cluster_;
   const AgentOptions options_;
   metrics::Registry& registry_;
   Store& store_;
-  registration::Roster& roster_;
+  advertise::Roster& roster_;
   const log::Logger logger_ = cluster_.logger();
   const Metrics metrics_{registry_};
   net::TcpDialer dialer_;
   loop::ChildProcesses commands_{loop_};
   TlsDialers tls_dialers_;
-  catalog::MemoryLimit input_limit_{options_.max_input_bytes};
-  catalog::KeptContext kept_{loop_,     cluster_, dialer_, options_.services.prefix,
+  sources::MemoryLimit input_limit_{options_.max_input_bytes};
+  sources::KeptContext kept_{loop_,     cluster_, dialer_, options_.services.prefix,
                              registry_, logger_};
   std::unique_ptr<dns::Server> dns_;
   std::unique_ptr<LocalServices> services_;          // from begin() on
   std::unique_ptr<templates::Templates> templates_;  // from the first template on
-  std::unique_ptr<registration::Registration> own_record_;
-  std::unique_ptr<catalog::PrefixSet> proxy_records_;
+  std::unique_ptr<advertise::Registration> own_record_;
+  std::unique_ptr<sources::PrefixSet> proxy_records_;
   std::list<DrainGuard> guards_;
   std::vector<std::string> rejected_;
   bool on_duty_ = false;

@@ -19,10 +19,10 @@
 #include "common/net/listener.h"
 #include "common/net/tcp_dialer.h"
 #include "common/web/answer.h"
-#include "proxy/discovery/discovery.h"
 #include "proxy/layer4/endpoints.h"
 #include "proxy/layer4/forwarder.h"
 #include "proxy/layer4/metrics.h"
+#include "proxy/upstream/discovery.h"
 
 namespace gatehouse::layer4 {
 

@@ -21,7 +21,7 @@ namespace gatehouse::layer4 {
 struct Options {
   net::Address listen_address;
   std::vector<std::string> endpoints;  // host:port, at least one
-  // Takes the place of the endpoints where a domain is given (proxy/discovery/discovery.h).
+  // Takes the place of the endpoints where a domain is given (proxy/upstream/discovery.h).
   std::string discovery_srv;
   std::string discovery_srv_name;
   bool insecure_discovery = false;

@@ -1,7 +1,7 @@
 # What a mirror holds and how it answers, what is worth one, and its file.
 gatehouse_library(proxy_mirror
-  SOURCES census.cc condition.cc copy_file.cc decision.cc entry.cc proof.cc range.cc read_check.cc store.cc tree.cc
-  DEPS common_base common_codec common_env etcd)
+  SOURCES census.cc condition.cc copy_file.cc decision.cc range.cc read_check.cc store.cc
+  DEPS common_base common_codec common_env etcd proxy_keys)
 
 # Kept true by the members.
 gatehouse_library(proxy_feed

@@ -19,7 +19,7 @@
 
 #include "common/base/mutex.h"
 #include "proxy/mirror/extent.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/mirror/keys.h"
 
 namespace gatehouse::mirror {
 

@@ -10,7 +10,7 @@
 
 #include "common/base/result.h"
 #include "common/env/file_system.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/mirror/keys.h"
 
 namespace gatehouse::mirror {
 

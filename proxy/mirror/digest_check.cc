@@ -7,7 +7,7 @@
 #include "common/codec/crc32c.h"
 #include "etcd/client/methods.h"
 #include "etcd/range_proof.h"
-#include "proxy/mirror/proof.h"
+#include "proxy/keys/proof.h"
 
 namespace gatehouse::mirror {
 namespace {
@@ -42,7 +42,7 @@ DigestCheck::DigestCheck(upstream::Upstream& upstream, Mirror& mirror, Caller ca
 }
 
 void DigestCheck::ask_part(const std::string& key) {
-  const std::string end = part_end(view_->tree, {key, mirror_.range().end});
+  const std::string end = keys::part_end(view_->tree, {key, mirror_.range().end});
   rpc::CallOptions options;
   options.max_silence_ms = kMaxPartSilenceMs;
   options.metadata.emplace_back(etcd::kAskDigestKey, "true");

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "etcd/client/methods.h"
-#include "proxy/mirror/proof.h"
+#include "proxy/keys/proof.h"
 
 namespace gatehouse::mirror {
 namespace {
@@ -43,7 +43,7 @@ etcd::ProofQuery FullProof::query() const {
 
 void FullProof::ask_part() {
   proof_.reset();
-  part_end_ = part_end(mirror_.store.view()->tree, {part_key_, mirror_.range().end});
+  part_end_ = keys::part_end(mirror_.store.view()->tree, {part_key_, mirror_.range().end});
   rpc::CallOptions options;
   options.max_silence_ms = kMaxPartSilenceMs;
   options.max_receive_bytes = SIZE_MAX;
@@ -74,9 +74,10 @@ void FullProof::judge_part() {
   if (view == nullptr || view->load != view_->load) return finish(Outcome::kUndecided);
   const bool truncated = std::ssize(proof_->changed) >= kMaxChanges;
   // Without all changes, only the count at the same revision shows anything.
-  const Finding finding = truncated && view->revision < revision
-                              ? Finding()
-                              : judge(view->tree, view->revision, query(), *proof_, revision);
+  const keys::Finding finding =
+      truncated && view->revision < revision
+          ? keys::Finding()
+          : keys::judge(view->tree, view->revision, query(), *proof_, revision);
   if (finding.contradicted) return finish(Outcome::kDifferent);
   const bool same = finding.keys && std::cmp_equal(view->tree.count(query().range), proof_->count);
   if (view->revision < revision && !same) return mirror_.want(revision);

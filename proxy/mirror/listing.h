@@ -15,7 +15,7 @@
 #include "common/rpc/client.h"
 #include "etcd/client/pager.h"
 #include "proxy/mirror/caller.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/mirror/keys.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {

@@ -17,7 +17,7 @@
 
 #include "common/base/client_memory.h"
 #include "etcd/range_query.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/mirror/keys.h"
 
 namespace gatehouse::mirror {
 

@@ -11,7 +11,7 @@
 #include <cstdint>
 
 #include "etcd/range_query.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/mirror/keys.h"
 
 namespace gatehouse::mirror {
 

@@ -14,7 +14,7 @@ namespace {
 // What malloc adds, about.
 constexpr size_t kAllocation = 16;
 // Nodes that a change copies: a leaf and three above it.
-constexpr size_t kCopiedNodes = sizeof(Tree::Node) + 3 * sizeof(InnerNode);
+constexpr size_t kCopiedNodes = sizeof(Tree::Node) + 3 * sizeof(keys::InnerNode);
 
 size_t bytes_of(const EntryRef& entry) {
   return entry ? Entry::overhead() + entry->record().size() + kAllocation : 0;
@@ -67,7 +67,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   auto view = std::make_shared<const View>(View{revision, tree_, load() + 1, put_bytes_});
   const MutexLock lock(mutex_);
   ++load_;
-  complete_ = Completeness(Completeness::Mark{revision, put_bytes_});
+  complete_ = keys::Completeness(keys::Completeness::Mark{revision, put_bytes_});
   if (new_history) {
     ++history_;
     anonymous_revision_ = 0;
@@ -239,7 +239,7 @@ std::optional<Tree> Store::at(int64_t revision) const {
 
 Store::Basis Store::basis(const KeyRange& range) const {
   const MutexLock lock(mutex_);
-  const Completeness::Mark mark = complete_.of(range);
+  const keys::Completeness::Mark mark = complete_.of(range);
   return {view_, mark.revision, view_->put_bytes - mark.put_bytes};
 }
 
@@ -247,7 +247,7 @@ void Store::note_complete(const View& view, const std::optional<KeyRange>& range
                           int64_t revision) {
   const MutexLock lock(mutex_);
   if (view.load != view_->load) return;
-  const Completeness::Mark mark{revision, view.put_bytes};
+  const keys::Completeness::Mark mark{revision, view.put_bytes};
   range ? complete_.raise(*range, mark) : complete_.raise(mark);
 }
 

@@ -32,8 +32,8 @@
 #include "common/base/client_memory.h"
 #include "common/base/mutex.h"
 #include "common/base/raise.h"
-#include "proxy/mirror/proof.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/keys/proof.h"
+#include "proxy/mirror/keys.h"
 
 namespace gatehouse::mirror {
 
@@ -217,7 +217,7 @@ class Store {
   int64_t expired_ GUARDED_BY(mutex_) = 0;            // steps up to here are kept only for cursors
   client_memory::Hold oversized_ GUARDED_BY(mutex_);  // steps that are not in window_bytes_
   std::shared_ptr<const View> view_ GUARDED_BY(mutex_);
-  Completeness complete_ GUARDED_BY(mutex_);
+  keys::Completeness complete_ GUARDED_BY(mutex_);
   std::deque<std::shared_ptr<const Step>> steps_ GUARDED_BY(mutex_);
   int64_t oldest_ GUARDED_BY(mutex_) = 0;
   Tree oldest_tree_ GUARDED_BY(mutex_);

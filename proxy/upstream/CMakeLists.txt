@@ -8,3 +8,8 @@ gatehouse_library(proxy_upstream
   DEPS common_base common_debug common_env common_httpio common_log common_metrics common_net common_rpc etcd_access proxy_identity
        proxy_queue
   PRIVATE_DEPS common_codec etcd etcd_client proto_etcd)
+
+# Members by DNS.
+gatehouse_library(proxy_discovery COLD
+  SOURCES discovery.cc
+  DEPS common_base common_log common_loop proxy_options)

@@ -40,7 +40,7 @@ LAYERS = {
     "common/": ("common/", "proto/health.", "proto/reflection_"),
     "etcd/": ("etcd/", "common/", "proto/"),
     "member/": ("member/", "etcd/", "common/", "proto/"),
-    "proxy/host/": ("proxy/host/", "proxy/mirror/tree.h", "proxy/registration/", "etcd/", "common/", "proto/"),
+    "proxy/host/": ("proxy/host/", "proxy/keys/", "proxy/advertise/", "etcd/", "common/", "proto/"),
     "proxy/": ("proxy/", "etcd/", "common/", "proto/"),
     "ctl/offline/": ("ctl/", "member/", "etcd/", "common/", "proto/"),
     "ctl/": ("ctl/", "etcd/", "common/", "proto/"),

@@ -57,7 +57,7 @@ class Selection(unittest.TestCase):
         self.assertEqual(names & {*chosen.split(), *omitted.split()}, set(chosen.split()))
 
     def test_a_source(self):
-        self.check("proxy/mirror/feed.cc", "test_proxy_mirror test_proxy_services e2e/mirror_truth sim/seeds lint/tidy",
+        self.check("proxy/mirror/feed.cc", "test_proxy_mirror test_proxy_api e2e/mirror_truth sim/seeds lint/tidy",
                    "test_member_raft cluster/snapshot e2e/signals lint/python")
 
     def test_the_nearest_row_applies_even_to_a_deleted_file(self):

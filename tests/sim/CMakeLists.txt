@@ -54,7 +54,7 @@ if(obsolete)
 endif()
 set(libraries)
 foreach(name member_autopilot_policy member_backup_writer member_bootstrap member_history member_mvcc member_peers member_raft
-             member_replica member_transport member_wal proxy_feed proxy_host_records proxy_catalog proxy_mirror proxy_upstream)
+             member_replica member_transport member_wal proxy_feed proxy_host_records proxy_sources proxy_keys proxy_upstream)
   gatehouse_target_of(library ${name})
   list(APPEND libraries ${library})
 endforeach()

@@ -55,20 +55,20 @@ Index::Kind kind_for(Type type) {
 
 // Visits a range from its entry number `start`, wrapping around, until the visitor returns false.
 template <typename Visitor>
-void visit_from(const mirror::Tree& tree, const etcd::KeyRange& range, size_t start,
+void visit_from(const keys::Tree& tree, const etcd::KeyRange& range, size_t start,
                 const Visitor& visitor) {
   if (start == 0) return tree.visit(range, visitor);
   const std::string_view middle = tree.at(tree.rank(range.key) + start).key();
   bool more = true;
-  tree.visit({middle, range.end}, [&](const mirror::Entry& entry) {
+  tree.visit({middle, range.end}, [&](const keys::Entry& entry) {
     more = visitor(entry);
     return more;
   });
   if (more) tree.visit({range.key, middle}, visitor);
 }
 
-std::vector<const mirror::Tree*> with(std::vector<const mirror::Tree*> lists,
-                                      const mirror::Tree& another) {
+std::vector<const keys::Tree*> with(std::vector<const keys::Tree*> lists,
+                                    const keys::Tree& another) {
   lists.push_back(&another);
   return lists;
 }
@@ -98,7 +98,7 @@ struct Directory::Scope {
   std::vector<std::string> pattern;     // the labels from the first wildcard on
   size_t labels = SIZE_MAX - 1;         // of the name, once it is known to exist
   bool direct = false;                  // at most one label may follow the pattern
-  const mirror::Tree* group = nullptr;  // services of other groups do not count
+  const keys::Tree* group = nullptr;    // services of other groups do not count
 
   etcd::KeyRange range() const { return {key, end}; }
   // Whether the key, without the prefix, is that of an instance of a longer name.
@@ -161,12 +161,12 @@ Services Directory::find(const Name& name, const Selection& selection) {
       }
     }
   }
-  std::ranges::stable_sort(entries, {}, &mirror::Entry::key);
+  std::ranges::stable_sort(entries, {}, &keys::Entry::key);
   entries.erase(std::unique(entries.begin(), entries.end()), entries.end());
 
   Services services{.exists = true};
   services.all.reserve(entries.size());
-  for (const mirror::Entry* entry : entries) {
+  for (const keys::Entry* entry : entries) {
     if (spend(parsed_left_)) services.all.push_back(parse(*entry));
   }
   return services;
@@ -175,8 +175,8 @@ Services Directory::find(const Name& name, const Selection& selection) {
 void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, Entries& out) {
   if (out.size() >= limit || exhausted()) return;
   --steps_left_;
-  std::vector<std::pair<size_t, const mirror::Tree*>> sized;
-  for (const mirror::Tree* list : lists) {
+  std::vector<std::pair<size_t, const keys::Tree*>> sized;
+  for (const keys::Tree* list : lists) {
     const bool complete = list->size() == index_.keys().size();
     sized.emplace_back(complete ? scope.size : list->count(scope.range()), list);
     if (sized.back().first == 0) return;
@@ -186,7 +186,7 @@ void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, En
   const size_t start = limit == 1 ? 0 : seed_ % sized[0].first;
   const bool all_fit = sized[0].first <= limit - out.size();
   if (!all_fit && limit > 1) sampled_ = true;
-  visit_from(*sized[0].second, scope.range(), all_fit ? 0 : start, [&](const mirror::Entry& entry) {
+  visit_from(*sized[0].second, scope.range(), all_fit ? 0 : start, [&](const keys::Entry& entry) {
     if (!spend(steps_left_)) return false;
     const std::string_view key = entry.key();
     if (!scope.admits(key)) return true;
@@ -205,25 +205,25 @@ void Directory::collect(const Scope& scope, const Lists& lists, size_t limit, En
   });
 }
 
-const mirror::Tree& Directory::tagged(const Scope& scope, const std::string& tag) {
-  const mirror::Tree& unindexed = index_.of_kind(Index::kUnindexedTags);
+const keys::Tree& Directory::tagged(const Scope& scope, const std::string& tag) {
+  const keys::Tree& unindexed = index_.of_kind(Index::kUnindexedTags);
   if (unindexed.count(scope.range()) == 0) return index_.tags().of(tag);
-  mirror::Tree& list = completed_lists_.emplace_back(index_.tags().of(tag));
+  keys::Tree& list = completed_lists_.emplace_back(index_.tags().of(tag));
   const auto matches_tag = [&](const std::string& own) {
     return fold(own) == tag || '_' + fold(own) == tag;
   };
   // Each byte counts as a step, because one record can have thousands of tags.
-  unindexed.visit(scope.range(), [&](const mirror::Entry& entry) {
+  unindexed.visit(scope.range(), [&](const keys::Entry& entry) {
     steps_left_ -= std::min(steps_left_, entry.value().size());
     if (std::ranges::any_of(parse(entry).service.tags, matches_tag)) {
-      list.put(mirror::EntryRef(entry));
+      list.put(keys::EntryRef(entry));
     }
     return steps_left_ > 0;
   });
   return list;
 }
 
-const mirror::Entry* Directory::first(const Scope& scope, const Lists& lists) {
+const keys::Entry* Directory::first(const Scope& scope, const Lists& lists) {
   Entries entries;
   collect(scope, lists, 1, entries);
   return entries.empty() ? nullptr : entries.front();
@@ -242,21 +242,21 @@ void Directory::collect_best(const Scope& scope, const Lists& lists, const Selec
   for (const auto& [priority, list] : index_.priorities()) nearest_first(with(lists, list));
 }
 
-const mirror::Tree* Directory::common_group(const Scope& scope) {
-  const mirror::Tree& grouped = index_.of_kind(Index::kGrouped);
+const keys::Tree* Directory::common_group(const Scope& scope) {
+  const keys::Tree& grouped = index_.of_kind(Index::kGrouped);
   const size_t count = grouped.count(scope.range());
   if (count == 0) return nullptr;
   for (const auto& [depth, nearest] : index_.depths()) {
     if (first(scope, {&nearest}) == nullptr) continue;
-    const mirror::Entry* const sample = first(scope, {&nearest, &grouped});
+    const keys::Entry* const sample = first(scope, {&nearest, &grouped});
     if (sample == nullptr) return nullptr;
-    const mirror::Tree& group = index_.groups().of(parse(*sample).service.group);
+    const keys::Tree& group = index_.groups().of(parse(*sample).service.group);
     if (group.count(scope.range()) == count) return nullptr;  // there is no other to exclude
     if (scope.pattern.empty() && nearest.count(scope.range()) == scope.size) return nullptr;
     Entries entries;
     collect(scope, {&nearest, &grouped}, SIZE_MAX, entries);
     const bool agreed = std::ranges::all_of(
-        entries, [&](const mirror::Entry* entry) { return group.find(entry->key()) != nullptr; });
+        entries, [&](const keys::Entry* entry) { return group.find(entry->key()) != nullptr; });
     return agreed ? &group : nullptr;
   }
   return nullptr;
@@ -269,7 +269,7 @@ Services Directory::find_names_of(const std::string& address) {
   const size_t start = count > kMaxServices ? seed_ % count : 0;
   if (count > kMaxServices) sampled_ = true;
   Services services;
-  visit_from(index_.addresses(), {prefix, end}, start, [&](const mirror::Entry& item) {
+  visit_from(index_.addresses(), {prefix, end}, start, [&](const keys::Entry& item) {
     if (!spend(steps_left_)) return false;
     Found found = parse(*index_.keys().find(item.key().substr(prefix.size())));
     found.service = {{.ttl_s = found.service.ttl_s}, /*address=*/"", found.own_name()};
@@ -281,7 +281,7 @@ Services Directory::find_names_of(const std::string& address) {
   return services;
 }
 
-Found Directory::parse(const mirror::Entry& entry) const {
+Found Directory::parse(const keys::Entry& entry) const {
   Result<Service> service = parse_service(entry.value());
   CHECK_MSG(service.ok(), "the index lists only valid records");
   // A kept instance may be dropped at any moment.

@@ -25,7 +25,7 @@
 #include "proxy/host/dns/message.h"
 #include "proxy/host/dns/name.h"
 #include "proxy/host/dns/service.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/keys/tree.h"
 
 namespace gatehouse::dns {
 
@@ -80,20 +80,20 @@ class Directory {
 
  private:
   struct Scope;
-  using Lists = std::vector<const mirror::Tree*>;
-  using Entries = std::vector<const mirror::Entry*>;
+  using Lists = std::vector<const keys::Tree*>;
+  using Entries = std::vector<const keys::Entry*>;
 
   // Appends the entries of the scope that are in all lists, until `out` has `limit`.
   void collect(const Scope& scope, const Lists& lists, size_t limit, Entries& out);
-  const mirror::Entry* first(const Scope& scope, const Lists& lists);
+  const keys::Entry* first(const Scope& scope, const Lists& lists);
   // The same as collect(), in the order of preference.
   void collect_best(const Scope& scope, const Lists& lists, const Selection& selection,
                     Entries& out);
   // The list of the one group that the services nearest to the name have; null if none or several.
-  const mirror::Tree* common_group(const Scope& scope);
+  const keys::Tree* common_group(const Scope& scope);
   // The records of the scope that have the tag.
-  const mirror::Tree& tagged(const Scope& scope, const std::string& tag);
-  Found parse(const mirror::Entry& entry) const;
+  const keys::Tree& tagged(const Scope& scope, const std::string& tag);
+  Found parse(const keys::Entry& entry) const;
 
   const Index& index_;
   const uint32_t seed_;
@@ -101,7 +101,7 @@ class Directory {
   size_t parsed_left_ = kMaxParsed;
   bool sampled_ = false;
   std::vector<std::string> paths_;
-  std::list<mirror::Tree> completed_lists_;  // by tagged()
+  std::list<keys::Tree> completed_lists_;  // by tagged()
 };
 
 }  // namespace gatehouse::dns

@@ -10,12 +10,12 @@
 namespace gatehouse::dns {
 namespace {
 
-void set_member(mirror::Tree& list, const mirror::Entry& entry, bool listed) {
-  listed ? list.put(mirror::EntryRef(entry)) : list.erase(entry.key());
+void set_member(keys::Tree& list, const keys::Entry& entry, bool listed) {
+  listed ? list.put(keys::EntryRef(entry)) : list.erase(entry.key());
 }
 
 template <typename Property>
-void set_member(Index::Lists<Property>& lists, const Property& property, const mirror::Entry& entry,
+void set_member(Index::Lists<Property>& lists, const Property& property, const keys::Entry& entry,
                 bool listed) {
   const auto list = lists.try_emplace(property).first;
   set_member(list->second, entry, listed);
@@ -24,7 +24,7 @@ void set_member(Index::Lists<Property>& lists, const Property& property, const m
 
 }  // namespace
 
-int64_t lease_of(const mirror::Entry& entry) {
+int64_t lease_of(const keys::Entry& entry) {
   codec::ProtoFields fields(entry.after_value());
   return fields.next() && fields.number() == etcd::fields::KeyValue::kLease ? fields.int64() : 0;
 }
@@ -33,21 +33,21 @@ std::string Index::address_prefix(std::string_view address) {
   return std::string(1, static_cast<char>(address.size())).append(address);
 }
 
-void Index::update(const mirror::Tree& tree) {
+void Index::update(const keys::Tree& tree) {
   const std::string below = zones_.prefix + '/';
-  mirror::Tree keys = tree.part({below, prefix_end(below)});
-  keys_.diff(keys, [this](const mirror::Entry& entry, bool added) { set_listed(entry, added); });
+  keys::Tree keys = tree.part({below, prefix_end(below)});
+  keys_.diff(keys, [this](const keys::Entry& entry, bool added) { set_listed(entry, added); });
   keys_ = std::move(keys);
 }
 
 void Index::set_vicinity(Vicinity vicinity) {
   if (vicinity.interfaces == vicinity_.interfaces) return;
-  addresses_.visit(etcd::kAllKeys, [&](const mirror::Entry& item) {
+  addresses_.visit(etcd::kAllKeys, [&](const keys::Entry& item) {
     const std::string_view address = item.key().substr(1, static_cast<uint8_t>(item.key()[0]));
     const Vicinity::Distance before = vicinity_.distance(address);
     const Vicinity::Distance after = vicinity.distance(address);
     if (before == after) return true;
-    const mirror::Entry& entry = *keys_.find(item.key().substr(1 + address.size()));
+    const keys::Entry& entry = *keys_.find(item.key().substr(1 + address.size()));
     set_member(distances_, before, entry, false);
     set_member(distances_, after, entry, true);
     return true;
@@ -68,7 +68,7 @@ void Index::warn_if_outside_zones(std::string_view key) const {
                    {"advice", "add its zone, or correct --services-domain on its host"});
 }
 
-void Index::set_listed(const mirror::Entry& entry, bool listed) {
+void Index::set_listed(const keys::Entry& entry, bool listed) {
   const Result<Service> service = parse_service(entry.value());
   if (!service.ok()) {
     if (!listed) return;
@@ -114,8 +114,8 @@ void Index::set_listed(const mirror::Entry& entry, bool listed) {
   }
   if (unindexed || !listed) set_member(kinds_[kUnindexedTags], entry, listed);
   if (address.empty()) return;
-  const mirror::EntryRef key_only =
-      mirror::make_tombstone(address_prefix(address).append(entry.key()), 0);
+  const keys::EntryRef key_only =
+      keys::make_tombstone(address_prefix(address).append(entry.key()), 0);
   set_member(addresses_, *key_only, listed);
 }
 

@@ -18,12 +18,12 @@
 #include "proxy/host/dns/service.h"
 #include "proxy/host/dns/vicinity.h"
 #include "proxy/host/dns/zones.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/keys/tree.h"
 
 namespace gatehouse::dns {
 
 // 0: none.
-int64_t lease_of(const mirror::Entry& entry);
+int64_t lease_of(const keys::Entry& entry);
 
 class Index {
  public:
@@ -46,9 +46,9 @@ class Index {
 
   // None of the lists is empty.
   template <typename Property>
-  struct Lists : std::map<Property, mirror::Tree> {
-    const mirror::Tree& of(const Property& property) const {
-      static const mirror::Tree none;
+  struct Lists : std::map<Property, keys::Tree> {
+    const keys::Tree& of(const Property& property) const {
+      static const keys::Tree none;
       const auto found = this->find(property);
       return found == this->end() ? none : found->second;
     }
@@ -58,14 +58,14 @@ class Index {
   Index(const Zones& zones, log::Logger logger) : zones_(zones), logger_(std::move(logger)) {}
 
   // Follows the mirror, in time proportional to what has changed. Logs invalid records.
-  void update(const mirror::Tree& tree);
+  void update(const keys::Tree& tree);
   void set_vicinity(Vicinity vicinity);
 
   const Zones& zones() const { return zones_; }
   const Vicinity& vicinity() const { return vicinity_; }
   // All keys below the prefix. The lists have only those with valid records.
-  const mirror::Tree& keys() const { return keys_; }
-  const mirror::Tree& of_kind(Kind kind) const { return kinds_[kind]; }
+  const keys::Tree& keys() const { return keys_; }
+  const keys::Tree& of_kind(Kind kind) const { return kinds_[kind]; }
   const Lists<size_t>& depths() const { return depths_; }   // slashes after the prefix
   const Lists<std::string>& tags() const { return tags_; }  // lowercase; also with a leading "_"
   const Lists<std::string>& groups() const { return groups_; }
@@ -73,24 +73,24 @@ class Index {
   const Lists<Vicinity::Distance>& distances() const { return distances_; }
   // The key of each entry is address_prefix() followed by the key of a record with that address.
   // A tree per address would take several times the memory.
-  const mirror::Tree& addresses() const { return addresses_; }
+  const keys::Tree& addresses() const { return addresses_; }
   static std::string address_prefix(std::string_view address);
 
  private:
   void warn_if_outside_zones(std::string_view key) const;
-  void set_listed(const mirror::Entry& entry, bool listed);
+  void set_listed(const keys::Entry& entry, bool listed);
 
   const Zones& zones_;
   const log::Logger logger_;
   Vicinity vicinity_;
-  mirror::Tree keys_;
-  std::array<mirror::Tree, kKinds> kinds_;
+  keys::Tree keys_;
+  std::array<keys::Tree, kKinds> kinds_;
   Lists<size_t> depths_;
   Lists<std::string> tags_;
   Lists<std::string> groups_;
   Lists<uint16_t> priorities_;
   Lists<Vicinity::Distance> distances_;
-  mirror::Tree addresses_;
+  keys::Tree addresses_;
 };
 
 }  // namespace gatehouse::dns

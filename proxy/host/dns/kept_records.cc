@@ -7,7 +7,7 @@
 
 namespace gatehouse::dns {
 
-KeptRecords::KeptRecords(env::Executor& executor, catalog::KeptContext& host,
+KeptRecords::KeptRecords(env::Executor& executor, sources::KeptContext& host,
                          std::function<void()> on_change)
     : executor_(executor),
       instances_(
@@ -18,7 +18,7 @@ KeptRecords::KeptRecords(env::Executor& executor, catalog::KeptContext& host,
           }) {}
 
 bool KeptRecords::use(const std::vector<std::string>& paths, bool may_wait) {
-  using Use = catalog::KeptInstances::Use;
+  using Use = sources::KeptInstances::Use;
   may_wait = may_wait && waiters() < kMaxWaiters;
   awaited_.clear();
   for (const std::string& path : paths) {
@@ -50,21 +50,21 @@ void KeptRecords::wake_due() {
   for (Waiter& waiter : due) waiter.ready();
 }
 
-mirror::Tree KeptRecords::merge(const mirror::Tree& live) {
-  live_.diff(live, [&](const mirror::Entry& entry, bool added) {
+keys::Tree KeptRecords::merge(const keys::Tree& live) {
+  live_.diff(live, [&](const keys::Entry& entry, bool added) {
     if (added) return instances_.on_put(entry.key());
     if (live.find(entry.key()) == nullptr) instances_.on_deleted(entry.key(), entry.value());
   });
   live_ = live;
-  mirror::Tree all = live;
-  const mirror::Tree before = std::exchange(added_, {});
+  keys::Tree all = live;
+  const keys::Tree before = std::exchange(added_, {});
   instances_.visit([&](const std::string& key, const std::string& value) {
-    mirror::EntryRef entry = before.get(key);
+    keys::EntryRef entry = before.get(key);
     if (!entry || entry->value() != value) {
       mvccpb::KeyValue pair;
       pair.set_key(key);
       pair.set_value(value);
-      entry = mirror::EntryRef::parse(pair.SerializeAsString());
+      entry = keys::EntryRef::parse(pair.SerializeAsString());
     }
     added_.put(entry);
     all.put(std::move(entry));

@@ -1,4 +1,4 @@
-// KeptRecords: adds the kept instances (proxy/host/catalog/kept_instances.h) to the keys of a mirror.
+// KeptRecords: adds the kept instances (proxy/host/sources/kept_instances.h) to the keys of a mirror.
 //
 // Thread: the host's executor.
 #pragma once
@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "common/base/unique_function.h"
-#include "proxy/host/catalog/kept_instances.h"
-#include "proxy/mirror/tree.h"
+#include "proxy/host/sources/kept_instances.h"
+#include "proxy/keys/tree.h"
 
 namespace gatehouse::dns {
 
@@ -19,7 +19,7 @@ class KeptRecords {
   static constexpr size_t kMaxWaiters = 256;
 
   // `on_change` is called from a later turn when merge() may have another result for the same keys.
-  KeptRecords(env::Executor& executor, catalog::KeptContext& host, std::function<void()> on_change);
+  KeptRecords(env::Executor& executor, sources::KeptContext& host, std::function<void()> on_change);
 
   // Notes that a query has used these paths. Returns true if it `may_wait`, and should wait() for
   // the search of their kept instances: a program may resolve a name only once.
@@ -30,7 +30,7 @@ class KeptRecords {
   void wake();
   size_t waiters() const { return waiters_.size(); }
   // `live` are the mirror's current keys. The added entries have no revision.
-  mirror::Tree merge(const mirror::Tree& live);
+  keys::Tree merge(const keys::Tree& live);
 
  private:
   struct Waiter {
@@ -45,9 +45,9 @@ class KeptRecords {
   std::vector<std::string> awaited_;  // the pending paths of the latest use()
   std::vector<Waiter> waiters_;       // the oldest first
   env::Timer timer_{executor_, [this] { wake_due(); }};
-  mirror::Tree live_;
-  mirror::Tree added_;  // reused, so that the index does not see them change
-  catalog::KeptInstances instances_;
+  keys::Tree live_;
+  keys::Tree added_;  // reused, so that the index does not see them change
+  sources::KeptInstances instances_;
 };
 
 }  // namespace gatehouse::dns

@@ -11,7 +11,7 @@ constexpr std::string_view kAwaitKept = ".";
 
 }  // namespace
 
-Responder::Responder(env::Executor& executor, Zones zones, catalog::RecordSource& records,
+Responder::Responder(env::Executor& executor, Zones zones, sources::RecordSource& records,
                      rpc::CallTarget& members, metrics::Registry& registry, log::Logger logger)
     : executor_(executor),
       zones_(std::move(zones)),
@@ -26,7 +26,7 @@ Responder::Responder(env::Executor& executor, Zones zones, catalog::RecordSource
 
 Responder::~Responder() { records_.set_listener(nullptr); }
 
-void Responder::keep_instances(catalog::KeptContext& host) {
+void Responder::keep_instances(sources::KeptContext& host) {
   kept_.emplace(executor_, host, [this] { update_index(/*kept_changed=*/true); });
   update_index(/*kept_changed=*/true);
 }

@@ -15,13 +15,13 @@
 #include "common/env/executor.h"
 #include "common/log/log.h"
 #include "common/rpc/client.h"
-#include "proxy/host/catalog/record_source.h"
 #include "proxy/host/dns/answer_cache.h"
 #include "proxy/host/dns/external_hosts.h"
 #include "proxy/host/dns/kept_records.h"
 #include "proxy/host/dns/lease_times.h"
 #include "proxy/host/dns/look_up.h"
 #include "proxy/host/dns/metrics.h"
+#include "proxy/host/sources/record_source.h"
 
 namespace gatehouse::dns {
 
@@ -30,7 +30,7 @@ enum class Transport : uint8_t { kUdp, kLoopbackUdp, kTcp };
 class Responder {
  public:
   // All references outlive it.
-  Responder(env::Executor& executor, Zones zones, catalog::RecordSource& records,
+  Responder(env::Executor& executor, Zones zones, sources::RecordSource& records,
             rpc::CallTarget& members, metrics::Registry& registry, log::Logger logger);
   ~Responder();
 
@@ -40,7 +40,7 @@ class Responder {
   }
 
   // From now on, expired instances are kept if their service asks for it.
-  void keep_instances(catalog::KeptContext& host);
+  void keep_instances(sources::KeptContext& host);
   // Why queries get SERVFAIL, if they do.
   Status readiness() {
     update_index();
@@ -78,7 +78,7 @@ class Responder {
 
   env::Executor& executor_;
   const Zones zones_;
-  catalog::RecordSource& records_;
+  sources::RecordSource& records_;
   const Metrics metrics_;
   const log::Logger logger_;
   LeaseTimes leases_;

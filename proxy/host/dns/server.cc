@@ -28,8 +28,8 @@ Transport transport_from(const loop::SocketAddress& peer) {
 
 }  // namespace
 
-Server::Server(loop::EventLoop& loop, Zones zones, catalog::RecordSource& records,
-               catalog::Cluster& cluster, catalog::KeptContext& kept, metrics::Registry& registry)
+Server::Server(loop::EventLoop& loop, Zones zones, sources::RecordSource& records,
+               sources::Cluster& cluster, sources::KeptContext& kept, metrics::Registry& registry)
     : loop_(loop),
       logger_(cluster.logger()),
       responder_(loop, std::move(zones), records, cluster, registry, logger_) {

@@ -16,9 +16,9 @@
 #include "common/loop/datagram_socket.h"
 #include "common/loop/event_loop.h"
 #include "common/net/address.h"
-#include "proxy/host/catalog/cluster.h"
 #include "proxy/host/dns/connection.h"
 #include "proxy/host/dns/responder.h"
+#include "proxy/host/sources/cluster.h"
 
 namespace gatehouse::dns {
 
@@ -28,8 +28,8 @@ class Server {
   static constexpr size_t kMaxConnections = 256;
 
   // All references outlive it.
-  Server(loop::EventLoop& loop, Zones zones, catalog::RecordSource& records,
-         catalog::Cluster& cluster, catalog::KeptContext& kept, metrics::Registry& registry);
+  Server(loop::EventLoop& loop, Zones zones, sources::RecordSource& records,
+         sources::Cluster& cluster, sources::KeptContext& kept, metrics::Registry& registry);
 
   // Once. Returns the address with the port that the kernel chose where it was 0. Errors name it.
   Result<net::Address> listen(const net::Address& address, loop::ListeningSockets* sockets);

@@ -8,9 +8,9 @@
 #include "common/base/utf8.h"
 #include "etcd/client/requests.h"
 #include "etcd/services/lost_record.h"
-#include "proxy/host/catalog/series.h"
 #include "proxy/host/declarations/record.h"
 #include "proxy/host/registration/plan.h"
+#include "proxy/host/sources/series.h"
 
 namespace gatehouse::agent {
 namespace {
@@ -47,7 +47,7 @@ LostHosts::LostHosts(env::Executor& executor, rpc::CallTarget& members, Options 
 LostHosts::~LostHosts() {
   hosts_.clear();
   export_metrics();
-  catalog::replace_series(metrics_.cluster_instances, remaining_, {});
+  sources::replace_series(metrics_.cluster_instances, remaining_, {});
 }
 
 void LostHosts::poll(bool list) {
@@ -63,7 +63,7 @@ void LostHosts::poll(bool list) {
   caller_.call(client::kTxn, request, [this, list](const Status& status, const TxnResponse& txn) {
     const uint64_t longest_ms = kLongestPollInTtls * options_.ttl_ms;
     if (!status.ok()) {
-      catalog::replace_series(metrics_.cluster_instances, remaining_, {});
+      sources::replace_series(metrics_.cluster_instances, remaining_, {});
       const bool outage = status.code() == StatusCode::kUnavailable ||
                           status.code() == StatusCode::kDeadlineExceeded;
       return timer_.arm(outage ? interval_ms_ : longest_ms);
@@ -241,7 +241,7 @@ void LostHosts::count_instances(std::set<std::string> services, Counts counts) {
     range.set_keys_only(true);
   }
   if (names.empty()) {
-    catalog::replace_series(metrics_.cluster_instances, remaining_, std::move(counts));
+    sources::replace_series(metrics_.cluster_instances, remaining_, std::move(counts));
     return timer_.arm(interval_ms_);
   }
   caller_.call(client::kTxn, request, [=, this](const Status&, const TxnResponse& txn) {
@@ -274,8 +274,8 @@ void LostHosts::export_metrics() {
       ++by_host[host.record.host_name];
     }
   }
-  catalog::replace_series(metrics_.lost_by_host, by_host_, std::move(by_host));
-  catalog::replace_series(metrics_.lost_by_service, by_service_, std::move(by_service));
+  sources::replace_series(metrics_.lost_by_host, by_host_, std::move(by_host));
+  sources::replace_series(metrics_.lost_by_service, by_service_, std::move(by_service));
 }
 
 }  // namespace gatehouse::agent

@@ -3,7 +3,7 @@
 #include "common/net/address.h"
 #include "etcd/client/requests.h"
 #include "etcd/errors.h"
-#include "proxy/host/catalog/kept_instances.h"
+#include "proxy/host/sources/kept_instances.h"
 
 namespace gatehouse::agent {
 
@@ -52,7 +52,7 @@ void Survey::probe(const std::string& key, const std::string& reader) {
     owner_.on_results(readers);
   };
   const net::Address address{.host = marker.record.host, .port = marker.record.port};
-  entry.probe = probes_.start(address.to_string(), done, catalog::KeptInstances::kMaxFailures);
+  entry.probe = probes_.start(address.to_string(), done, sources::KeptInstances::kMaxFailures);
 }
 
 void Survey::read_next() {

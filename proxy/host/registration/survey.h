@@ -14,9 +14,9 @@
 
 #include "etcd/client/call.h"
 #include "etcd/services/records.h"
-#include "proxy/host/catalog/port_probes.h"
 #include "proxy/host/registration/plan.h"
 #include "proxy/host/registration/reconcile.h"
+#include "proxy/host/sources/port_probes.h"
 
 namespace gatehouse::agent {
 
@@ -54,7 +54,7 @@ class Survey {
   using Id = std::pair<std::string, bool>;  // Read::key and Read::markers
   struct Entry {
     std::optional<Found> result;
-    std::shared_ptr<catalog::PortProbes::Probe> probe;
+    std::shared_ptr<sources::PortProbes::Probe> probe;
   };
 
   void read_next();
@@ -62,7 +62,7 @@ class Survey {
 
   const etcd::ServiceKeys& keys_;
   const Owner owner_;
-  catalog::PortProbes probes_;
+  sources::PortProbes probes_;
   std::map<Id, Entry> entries_;
   std::map<Id, std::set<std::string>> due_;  // with their readers
   size_t batch_ = kMaxOperations;

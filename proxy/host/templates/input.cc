@@ -8,7 +8,7 @@ void Input::add_keys(const std::string& prefix, const Values& values, bool layer
   Values& separate = prefixes[prefix];
   const bool strips_slash = layered && !prefix.ends_with('/');
   for (const auto& [name, value] : values) {
-    if (!raw && !catalog::is_below(prefix, name)) continue;
+    if (!raw && !sources::is_below(prefix, name)) continue;
     if (layered) separate[name] = value;
     keys[strips_slash && name.starts_with('/') ? name.substr(1) : name] = value;
   }

@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "common/base/status.h"
-#include "proxy/host/catalog/sighting.h"
-#include "proxy/host/catalog/values.h"
+#include "proxy/host/sources/sighting.h"
+#include "proxy/host/sources/values.h"
 
 namespace gatehouse::templates {
 
 struct Input {
-  using Values = catalog::Values;
+  using Values = sources::Values;
   using Services = std::map<std::string, Values>;  // by name: the records of its instances
 
   // Overrides keys of the same name from earlier prefixes. `layered` says that there are several,
@@ -45,7 +45,7 @@ struct Input {
 struct Snapshot {
   std::function<Input()> input;  // may be called on any thread; null after an error
   Status error;                  // why the keys are not followed; an outage is no error
-  catalog::Sightings sightings;
+  sources::Sightings sightings;
   int64_t modified = 0;  // the revision of the last known change
 };
 

@@ -12,11 +12,11 @@ namespace {
 
 // `pairs` is by prefix, and `kept` by key.
 Input input_of(const TemplateDeclaration& declared, const InputFeed::Options& options,
-               const std::map<std::string, mirror::Tree>& pairs, const Input::Values& kept) {
+               const std::map<std::string, keys::Tree>& pairs, const Input::Values& kept) {
   Input input{
       .tags = declared.tags, .host_name = options.host_name, .host_address = options.host_address};
   const auto values_below = [&pairs](const std::string& prefix) {
-    return catalog::values_of(pairs.at(prefix), prefix);
+    return sources::values_of(pairs.at(prefix), prefix);
   };
   const bool layered = std::set(declared.keys.begin(), declared.keys.end()).size() > 1;
   for (const std::string& prefix : declared.keys) {
@@ -59,8 +59,8 @@ std::vector<std::string> InputFeed::Options::prefixes_of(
   return prefixes;
 }
 
-InputFeed::InputFeed(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
-                     Declarations declared, const catalog::Sightings& saved,
+InputFeed::InputFeed(sources::Cluster& cluster, sources::MemoryLimit& limit, Options options,
+                     Declarations declared, const sources::Sightings& saved,
                      std::function<void(Snapshots)> on_change)
     : options_(std::move(options)),
       declared_(std::move(declared)),
@@ -76,18 +76,18 @@ InputFeed::InputFeed(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Opt
   kept_.emplace(*options_.kept, std::bind_front(&InputFeed::is_live, this), [this] { send(); });
 }
 
-InputFeed::Copies InputFeed::wanted_copies(const catalog::Sightings& saved) const {
+InputFeed::Copies InputFeed::wanted_copies(const sources::Sightings& saved) const {
   Copies copies;
   for (const TemplateDeclaration& each : declared_) {
     for (const std::string& prefix : options_.prefixes_of(each)) {
-      catalog::PrefixSet::Copy& copy = copies[prefix];
+      sources::PrefixSet::Copy& copy = copies[prefix];
       if (each.raw_prefixes) copy.whole_names = false;
       if (saved.contains(prefix)) copy.sighting = saved.at(prefix);
     }
   }
   const auto all = copies.find(options_.prefix_of_service(std::string(agent::kAllServices)));
   if (all != copies.end()) {
-    catalog::Sightings& services = all->second.directories.emplace(saved);
+    sources::Sightings& services = all->second.directories.emplace(saved);
     std::erase_if(services, [&](const auto& each) { return !each.first.starts_with(all->first); });
   }
   return copies;
@@ -95,12 +95,12 @@ InputFeed::Copies InputFeed::wanted_copies(const catalog::Sightings& saved) cons
 
 Snapshot InputFeed::snapshot_of(const TemplateDeclaration& declared) const {
   Snapshot snapshot;
-  std::map<std::string, mirror::Tree> pairs;
+  std::map<std::string, keys::Tree> pairs;
   for (const std::string& prefix : options_.prefixes_of(declared)) {
-    const catalog::PrefixSet::Copy& copy = copies_.at(prefix);
+    const sources::PrefixSet::Copy& copy = copies_.at(prefix);
     if (!copy.refusal.ok()) return {.error = copy.refusal};
     if (copy.sighting) snapshot.sightings[prefix] = *copy.sighting;
-    if (copy.directories) snapshot.sightings.merge(catalog::Sightings(*copy.directories));
+    if (copy.directories) snapshot.sightings.merge(sources::Sightings(*copy.directories));
     snapshot.modified = std::max(snapshot.modified, copy.modified);
     pairs[prefix] = copy.pairs;
   }
@@ -112,11 +112,11 @@ Snapshot InputFeed::snapshot_of(const TemplateDeclaration& declared) const {
 void InputFeed::on_copies(const Copies& copies) {
   for (const auto& [prefix, copy] : copies) {
     if (!copy.changed) continue;
-    const mirror::Tree before = std::exchange(copies_[prefix], copy).pairs;
+    const keys::Tree before = std::exchange(copies_[prefix], copy).pairs;
     if (!kept_ || !service_prefixes_.contains(prefix) || !copy.refusal.ok()) continue;
     kept_->use(std::string_view(prefix).substr(0, prefix.size() - 1),
-               catalog::KeptInstances::Use::kLasting);
-    before.diff(copy.pairs, [this, &now = copy.pairs](const mirror::Entry& entry, bool added) {
+               sources::KeptInstances::Use::kLasting);
+    before.diff(copy.pairs, [this, &now = copy.pairs](const keys::Entry& entry, bool added) {
       if (added) return kept_->on_put(entry.key());
       if (now.find(entry.key()) == nullptr) kept_->on_deleted(entry.key(), entry.value());
     });

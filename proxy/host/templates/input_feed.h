@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "proxy/host/catalog/kept_instances.h"
-#include "proxy/host/catalog/prefix_set.h"
+#include "proxy/host/sources/kept_instances.h"
+#include "proxy/host/sources/prefix_set.h"
 #include "proxy/host/templates/render.h"
 
 namespace gatehouse::templates {
@@ -25,7 +25,7 @@ class InputFeed {
     std::string service_domain;
     std::string host_name;
     std::string host_address;
-    catalog::KeptContext* kept = nullptr;  // if set, expired instances may be kept
+    sources::KeptContext* kept = nullptr;  // if set, expired instances may be kept
 
     // As the members see them.
     std::string prefix_of_service(const std::string& name) const;
@@ -35,8 +35,8 @@ class InputFeed {
   // `on_change` is called from later turns: first with the snapshots of all templates, and then
   // with those that have changed. `saved` is from an earlier feed. The cluster, the limit and
   // `options.kept` outlive it.
-  InputFeed(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
-            Declarations declared, const catalog::Sightings& saved,
+  InputFeed(sources::Cluster& cluster, sources::MemoryLimit& limit, Options options,
+            Declarations declared, const sources::Sightings& saved,
             std::function<void(Snapshots)> on_change);
 
   // Sends all snapshots again.
@@ -46,9 +46,9 @@ class InputFeed {
   }
 
  private:
-  using Copies = catalog::PrefixSet::Copies;
+  using Copies = sources::PrefixSet::Copies;
 
-  Copies wanted_copies(const catalog::Sightings& saved) const;
+  Copies wanted_copies(const sources::Sightings& saved) const;
   Snapshot snapshot_of(const TemplateDeclaration& declared) const;
   void on_copies(const Copies& copies);
   bool is_live(const std::string& key) const;
@@ -60,10 +60,10 @@ class InputFeed {
   std::set<std::string> service_prefixes_;
   // As last reported, because those of `prefixes_` are inconsistent while it lists them.
   Copies copies_;
-  std::optional<catalog::KeptInstances> kept_;
+  std::optional<sources::KeptInstances> kept_;
   Input::Values kept_records_;  // as last sent, by key
   bool started_ = false;        // snapshots have been sent
-  catalog::PrefixSet prefixes_;
+  sources::PrefixSet prefixes_;
 };
 
 // Joins the groups that have a prefix in common, so that each prefix has only one feed.

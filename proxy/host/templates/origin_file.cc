@@ -16,7 +16,7 @@ Sightings parse_sightings(const std::string& saved) {
   std::istringstream text(saved);
   Sightings sightings;
   std::string prefix;
-  catalog::Sighting seen;
+  sources::Sighting seen;
   while (text >> std::quoted(prefix) >> seen.cluster_id >> seen.history_id >> seen.revision >>
          seen.lost) {
     sightings[prefix] = seen;

@@ -8,11 +8,11 @@
 #include <string>
 
 #include "common/base/status.h"
-#include "proxy/host/catalog/sighting.h"
+#include "proxy/host/sources/sighting.h"
 
 namespace gatehouse::templates {
 
-using catalog::Sightings;
+using sources::Sightings;
 
 std::string format_sightings(const Sightings& sightings);
 // Stops at the first malformed entry.

@@ -7,7 +7,7 @@
 
 namespace gatehouse::templates {
 
-Templates::Templates(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
+Templates::Templates(sources::Cluster& cluster, sources::MemoryLimit& limit, Options options,
                      metrics::Registry& registry, FailingFiles& failing)
     : cluster_(cluster),
       limit_(limit),

@@ -32,7 +32,7 @@ class Templates {
   using Options = InputFeed::Options;
 
   // What is referred to outlives it.
-  Templates(catalog::Cluster& cluster, catalog::MemoryLimit& limit, Options options,
+  Templates(sources::Cluster& cluster, sources::MemoryLimit& limit, Options options,
             metrics::Registry& registry, FailingFiles& failing);
   ~Templates();
 
@@ -54,8 +54,8 @@ class Templates {
   void add_feed(const Declarations& declared);
   void forward(Snapshots snapshots);
 
-  catalog::Cluster& cluster_;
-  catalog::MemoryLimit& limit_;
+  sources::Cluster& cluster_;
+  sources::MemoryLimit& limit_;
   Options options_;
   const Metrics metrics_;
   FailingFiles& failing_;

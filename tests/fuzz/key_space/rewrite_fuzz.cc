@@ -9,9 +9,9 @@
 
 #include "common/base/check.h"
 #include "proto/rpc.pb.h"
+#include "proxy/advertise/record.h"
+#include "proxy/api/methods.h"
 #include "proxy/key_space/rewrite.h"
-#include "proxy/registration/record.h"
-#include "proxy/services/methods.h"
 
 namespace gatehouse::key_space {
 namespace {
@@ -19,8 +19,8 @@ namespace {
 void run(std::string_view input) {
   if (input.empty()) return;
   static const KeySpace keys("/n/");
-  const auto rpcs = services::all_rpcs();
-  const services::Rpc& rpc = rpcs[static_cast<uint8_t>(input.front()) % rpcs.size()];
+  const auto rpcs = proxy::api::all_rpcs();
+  const proxy::api::Rpc& rpc = rpcs[static_cast<uint8_t>(input.front()) % rpcs.size()];
   const Rewrite rewrite = rewrite_of("/" + std::string(rpc.service) + "/" + std::string(rpc.name));
   const std::string_view message = input.substr(1);
   if (rewrite.request != nullptr) {
@@ -38,7 +38,7 @@ void run(std::string_view input) {
     // What has been stripped once holds no key of the namespace, unless it was there twice.
     if (rewritten.ok()) CHECK(rewrite.response(keys, *rewritten).ok());
   }
-  (void)registration::record_address(message);
+  (void)advertise::record_address(message);
 }
 
 }  // namespace

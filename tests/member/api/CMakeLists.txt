@@ -16,7 +16,7 @@ gatehouse_test(member_api_lock_election_test
 if(NOT GATEHOUSE_FUZZ AND NOT GATEHOUSE_SANITIZE)
   add_executable(lock_election_server lock_election_server.cc)
   target_link_libraries(lock_election_server PRIVATE
-    common_httpio common_loop common_net etcd_concurrency proxy_services proxy_upstream gatehouse_warnings)
+    common_httpio common_loop common_net etcd_concurrency proxy_api proxy_upstream gatehouse_warnings)
   add_executable(lock_election_client
     lock_election_client.cc
     ${CMAKE_SOURCE_DIR}/tests/conformance/grpc_client/lock_election.cc

@@ -18,7 +18,7 @@
 #include "common/net/tcp_dialer.h"
 #include "etcd/concurrency/election.h"
 #include "etcd/concurrency/lock.h"
-#include "proxy/services/passthrough.h"
+#include "proxy/api/passthrough.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse {
@@ -68,10 +68,10 @@ void serve(const std::string& endpoint, const std::string& listen) {
       log::Logger(), metrics);
 
   rpc::Server server({.max_receive_bytes = 64 << 20});
-  const services::UpstreamLimits limits{.max_send_bytes = 64 << 20};
-  for (const services::Rpc& rpc : services::all_rpcs()) {
+  const proxy::api::UpstreamLimits limits{.max_send_bytes = 64 << 20};
+  for (const proxy::api::Rpc& rpc : proxy::api::all_rpcs()) {
     if (rpc.service == "v3lockpb.Lock" || rpc.service == "v3electionpb.Election") continue;
-    services::add_passthrough(server, upstream, rpc, limits);
+    proxy::api::add_passthrough(server, upstream, rpc, limits);
   }
   Etcd etcd(upstream);
   concurrency::LockService lock(etcd);

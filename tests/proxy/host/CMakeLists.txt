@@ -3,6 +3,6 @@ gatehouse_test(test_proxy_agent
           keep_if_lost_test.cc leased_records_test.cc local_services_test.cc plan_test.cc
           problems_test.cc reconcile_test.cc
   DEPS common_httpio common_loop common_rpc etcd_services proxy_dns proxy_agent proto_etcd)
-add_subdirectory(catalog)
+add_subdirectory(sources)
 add_subdirectory(dns)
 add_subdirectory(templates)

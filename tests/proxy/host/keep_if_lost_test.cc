@@ -125,7 +125,7 @@ class KeepIfLost : public ::testing::Test {
         pair.set_key(key);
         pair.set_value(value);
         if (key.starts_with("/skydns/"))
-          mirror_.put(mirror::EntryRef::parse(pair.SerializeAsString()));
+          mirror_.put(keys::EntryRef::parse(pair.SerializeAsString()));
       }
     }
     reader_->merge(mirror_);
@@ -188,14 +188,14 @@ class KeepIfLost : public ::testing::Test {
   Link reader_link_{sim_, cluster_.target};
   metrics::Registry registry_;
   const Metrics metrics_{registry_};
-  catalog::KeptContext kept_host_{sim_,      reader_link_, *dialer_,
+  sources::KeptContext kept_host_{sim_,      reader_link_, *dialer_,
                                   "/skydns", registry_,    log::Logger()};
   Declaration web_;
   bool drained_ = false;
   int64_t retention_s_ = 0;  // of the next process
   bool uses_name_ = true;
   int probes_ = 0;
-  mirror::Tree mirror_;
+  keys::Tree mirror_;
   std::optional<LocalServices> host_;
   std::optional<dns::KeptRecords> reader_;
 };
@@ -221,7 +221,7 @@ TEST_F(KeepIfLost, AnUnansweredProbeEndsTheHold) {
   network_.partition("here", "10.0.0.1:80");
   see_expiry_and_lose_members();
   reader_link_.cut = false;
-  EXPECT_LE(pass(60'000), catalog::KeptInstances::kReadMs + catalog::PortProbes::kTimeoutMs);
+  EXPECT_LE(pass(60'000), sources::KeptInstances::kReadMs + sources::PortProbes::kTimeoutMs);
 }
 
 TEST_F(KeepIfLost, OverloadedMembersLeaveNoGap) {
@@ -253,7 +253,7 @@ TEST_F(KeepIfLost, ADrainAppliesWhenOverloadedMembersAnswer) {
 TEST_F(KeepIfLost, ADrainAppliesIfTheMembersNeverAnswer) {
   reader_link_.delay_ms = UINT64_MAX;
   set_drained(true);
-  EXPECT_LE(pass(kKeepMs), catalog::KeptInstances::kMaxHoldMs);
+  EXPECT_LE(pass(kKeepMs), sources::KeptInstances::kMaxHoldMs);
 }
 
 TEST_F(KeepIfLost, WithoutTheFieldNothingIsKept) {
@@ -289,8 +289,8 @@ TEST_F(KeepIfLost, AHungHostLeavesAlthoughItsKernelAccepts) {
   set_port(80, false);
   network_.listen("10.0.0.1:80", sim_, [&](auto stream) { backlog.push_back(std::move(stream)); });
   host_.reset();
-  EXPECT_LE(pass(kKeepMs), kTtlMs + catalog::PortProbes::kTimeoutMs + 1000);
-  EXPECT_EQ(std::ssize(backlog), catalog::KeptInstances::kMaxFailures);
+  EXPECT_LE(pass(kKeepMs), kTtlMs + sources::PortProbes::kTimeoutMs + 1000);
+  EXPECT_EQ(std::ssize(backlog), sources::KeptInstances::kMaxFailures);
 }
 
 TEST_F(KeepIfLost, AServerThatGreetsAndKeepsTheConnectionResponds) {
@@ -522,7 +522,7 @@ TEST_F(KeepIfLost, ADrainOfAKeptInstanceAppliesWhenItReachesTheCluster) {
   expire();
   set_drained(true);
   host_link_.cut = false;
-  EXPECT_LE(pass(30'000), LeasedRecords::kRetryMs + catalog::KeptInstances::kReadMs);
+  EXPECT_LE(pass(30'000), LeasedRecords::kRetryMs + sources::KeptInstances::kReadMs);
 }
 
 TEST_F(KeepIfLost, ARestartedReaderFindsItButDoesNotExtendItsTime) {

@@ -8,7 +8,7 @@
 #include "proto/rpc.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
-#include "proxy/services/methods.h"
+#include "proxy/api/methods.h"
 
 namespace gatehouse::key_space {
 namespace {
@@ -35,7 +35,7 @@ void expect(Rewrite::Function function, const std::string& before, const std::st
 }
 
 TEST(Rewrite, EveryRpcIsDecidedUpon) {
-  for (const services::Rpc& rpc : services::all_rpcs()) {
+  for (const proxy::api::Rpc& rpc : proxy::api::all_rpcs()) {
     const std::string path = "/" + std::string(rpc.service) + "/" + std::string(rpc.name);
     EXPECT_EQ(rewrite_of(path).refused, rpc.name == "Snapshot" || rpc.name == "LeaseLeases")
         << path;

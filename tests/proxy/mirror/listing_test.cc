@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/proxy/services/fake_member.h"
-#include "tests/proxy/services/small_proxy.h"
+#include "tests/proxy/api/fake_member.h"
+#include "tests/proxy/api/small_proxy.h"
 
 namespace gatehouse::mirror {
 namespace {
@@ -13,7 +13,7 @@ struct LongListing : ::testing::Test {
   static constexpr int kKeys = 1200;
 
   LongListing() {
-    member.add_to(rig.host(services::testing::kMember).server);
+    member.add_to(rig.host(proxy::api::testing::kMember).server);
     for (int i = 0; i < kKeys; ++i) member.put("/" + std::to_string(i), std::string(1000, 'v'));
   }
   void load() {
@@ -21,9 +21,9 @@ struct LongListing : ::testing::Test {
     rig.sim.advance(300'000);
   }
 
-  services::testing::FakeMember member;
+  proxy::api::testing::FakeMember member;
   rpc::testing::Rig rig;
-  std::optional<services::testing::SmallProxy> proxy;
+  std::optional<proxy::api::testing::SmallProxy> proxy;
 };
 
 // Each page takes longer than Listing::kMaxSilenceMs, and the health probes time out behind it.
@@ -32,7 +32,7 @@ TEST_F(LongListing, ReadsEachKeyOnceOnASlowLink) {
   load();
   EXPECT_EQ(proxy->read("/", "0").response.kvs_size(), kKeys);
   EXPECT_EQ(member.pairs_sent, kKeys);
-  rig.network.reset_all(services::testing::kMember);
+  rig.network.reset_all(proxy::api::testing::kMember);
   rig.sim.advance(300'000);
   EXPECT_EQ(proxy->metrics.comparisons.value(), 1U);
   EXPECT_EQ(member.pairs_sent, 2 * kKeys);

@@ -1,5 +1,5 @@
 // What proofs show about a store, for chosen and for random histories with lost events.
-#include "proxy/mirror/proof.h"
+#include "proxy/keys/proof.h"
 
 #include <gtest/gtest.h>
 
@@ -15,6 +15,9 @@
 
 namespace gatehouse::mirror {
 namespace {
+
+using keys::Completeness;
+using keys::Finding;
 
 using Versions = std::map<std::string, int64_t>;  // the revision at which each key was written
 

@@ -6,16 +6,16 @@
 #include <memory>
 #include <string>
 
-#include "tests/proxy/services/fake_member.h"
-#include "tests/proxy/services/small_proxy.h"
-#include "tests/proxy/services/watch_client.h"
+#include "tests/proxy/api/fake_member.h"
+#include "tests/proxy/api/small_proxy.h"
+#include "tests/proxy/api/watch_client.h"
 
 namespace gatehouse::mirror {
 namespace {
 
-using services::testing::kMember;
-using services::testing::SmallProxy;
-using services::testing::WatchClient;
+using proxy::api::testing::kMember;
+using proxy::api::testing::SmallProxy;
+using proxy::api::testing::WatchClient;
 
 struct LostEvent : ::testing::Test {
   static constexpr uint64_t kFiveMinutesMs = 300'000;
@@ -42,7 +42,7 @@ struct LostEvent : ::testing::Test {
     member.remove(key);
   }
 
-  services::testing::FakeMember member;
+  proxy::api::testing::FakeMember member;
   rpc::testing::Rig rig;
   std::unique_ptr<SmallProxy> proxy;
 };

@@ -7,16 +7,16 @@
 #include <vector>
 
 #include "etcd/history.h"
-#include "tests/proxy/services/fake_member.h"
-#include "tests/proxy/services/small_proxy.h"
-#include "tests/proxy/services/watch_client.h"
+#include "tests/proxy/api/fake_member.h"
+#include "tests/proxy/api/small_proxy.h"
+#include "tests/proxy/api/watch_client.h"
 
 namespace gatehouse::mirror {
 namespace {
 
-using services::testing::kMember;
-using services::testing::SmallProxy;
-using services::testing::WatchClient;
+using proxy::api::testing::kMember;
+using proxy::api::testing::SmallProxy;
+using proxy::api::testing::WatchClient;
 
 struct Reconnection : ::testing::Test {
   Reconnection() {
@@ -51,7 +51,7 @@ struct Reconnection : ::testing::Test {
 
   etcd::History history{.id = 7};
   uint64_t listed_id = 1;
-  services::testing::FakeMember member;
+  proxy::api::testing::FakeMember member;
   rpc::testing::Rig rig;
   std::unique_ptr<SmallProxy> proxy;
 };

@@ -194,7 +194,7 @@ void templates::Templates::declare(const std::vector<TemplateDeclaration>& decla
       if (snapshot.error.ok()) system_sim::ProxyHost::render(name, snapshot.input());
     }
   };
-  feeds_.emplace_back().inputs.emplace(cluster_, limit_, options_, declared, catalog::Sightings(),
+  feeds_.emplace_back().inputs.emplace(cluster_, limit_, options_, declared, sources::Sightings(),
                                        render);
 }
 

@@ -19,8 +19,8 @@ struct Written {
   int64_t lease = 0;
 };
 
-inline mirror::Tree tree_of(const std::vector<Written>& pairs) {
-  mirror::Tree tree;
+inline keys::Tree tree_of(const std::vector<Written>& pairs) {
+  keys::Tree tree;
   for (const Written& pair : pairs) {
     std::string bytes;
     codec::append_bytes_field(bytes, 1, pair.key);
@@ -29,7 +29,7 @@ inline mirror::Tree tree_of(const std::vector<Written>& pairs) {
     codec::append_int64_field(bytes, 4, 1);
     codec::append_bytes_field(bytes, 5, pair.value);
     codec::append_int64_field(bytes, 6, pair.lease);
-    tree.put(mirror::EntryRef::parse(bytes));
+    tree.put(keys::EntryRef::parse(bytes));
   }
   return tree;
 }

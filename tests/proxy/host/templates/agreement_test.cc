@@ -14,10 +14,10 @@
 #include "proxy/host/templates/input_feed.h"
 #include "proxy/host_cluster.h"
 #include "proxy/mirrored_records.h"
+#include "tests/proxy/api/fake_member.h"
+#include "tests/proxy/api/small_proxy.h"
 #include "tests/proxy/host/dns/names_for_test.h"
 #include "tests/proxy/host/dns/response_text.h"
-#include "tests/proxy/services/fake_member.h"
-#include "tests/proxy/services/small_proxy.h"
 
 namespace gatehouse::templates {
 namespace {
@@ -48,7 +48,7 @@ class Agreement : public ::testing::TestWithParam<unsigned> {
   };
 
   Agreement() {
-    member_.add_to(rig_.host(services::testing::kMember).server);
+    member_.add_to(rig_.host(proxy::api::testing::kMember).server);
     proxy_.emplace(rig_,
                    mirror::MirrorsOptions{.prefixes = {"/skydns/"}, .internal_prefix = "/skydns/"});
     cluster_.emplace(proxy_->upstream);
@@ -61,7 +61,7 @@ class Agreement : public ::testing::TestWithParam<unsigned> {
     feed_.emplace(
         *cluster_, limit_,
         InputFeed::Options{.service_prefix = "/skydns", .service_domain = "cluster.local"},
-        declared, catalog::Sightings(), [this](const Snapshots& snapshots) {
+        declared, sources::Sightings(), [this](const Snapshots& snapshots) {
           for (const auto& [name, snapshot] : snapshots) inputs_[name] = snapshot.input();
         });
   }
@@ -140,13 +140,13 @@ class Agreement : public ::testing::TestWithParam<unsigned> {
   std::mt19937 random_{GetParam()};
   uint16_t last_port_ = 1000;
   std::map<std::string, Registered> registered_;  // by key
-  services::testing::FakeMember member_;
+  proxy::api::testing::FakeMember member_;
   rpc::testing::Rig rig_;
-  std::optional<services::testing::SmallProxy> proxy_;
+  std::optional<proxy::api::testing::SmallProxy> proxy_;
   std::optional<proxy::HostCluster> cluster_;
   std::optional<proxy::MirroredRecords> records_;
   std::optional<dns::Responder> dns_;
-  catalog::MemoryLimit limit_{size_t{1} << 20};
+  sources::MemoryLimit limit_{size_t{1} << 20};
   std::map<std::string, Input> inputs_;
   std::optional<InputFeed> feed_;
 };

@@ -1,0 +1,1 @@
+gatehouse_test(test_proxy_advertise SOURCES record_test.cc DEPS proxy_advertise)

@@ -1,1 +1,0 @@
-gatehouse_test(test_proxy_registration SOURCES record_test.cc DEPS proxy_registration)
