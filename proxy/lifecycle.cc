@@ -65,8 +65,8 @@ Status Lifecycle::prepare(const std::function<Status()>& listen) {
 void Lifecycle::serve() {
   parts_.inheritance.sockets.take_over();
   begin_duties(inherited_duties_);
-  parts_.process.declarations->open(std::bind_front(&Lifecycle::declare, this),
-                                    std::bind_front(&Lifecycle::change_service, this));
+  parts_.declarations.open(std::bind_front(&Lifecycle::declare, this),
+                           std::bind_front(&Lifecycle::change_service, this));
   upgrader_.open();
   owns_service_ = true;
   if (parts_.inheritance.predecessor) {
@@ -143,7 +143,7 @@ void Lifecycle::begin_duties(const std::string& state) {
 
 void Lifecycle::resume_duties(const std::string& state) {
   begin_duties(state);
-  declare(parts_.process.declarations->all());
+  declare(parts_.declarations.all());
 }
 
 void Lifecycle::declare(agent::Declared all) {
@@ -172,7 +172,7 @@ void Lifecycle::follow_declarations() {
 }
 
 void Lifecycle::reload_declarations() {
-  parts_.process.declarations->reload();
+  parts_.declarations.reload();
   if (parts_.loop.now_ms() < overlap_until_ms_) reload_timer_.arm(kReloadMs);
 }
 

@@ -40,6 +40,7 @@ class Lifecycle final : private upgrade::Upgrader::Host {
     Entrances& entrances;
     const Routes& routes;
     Process& process;
+    agent::Store& declarations;
     upgrade::Inheritance& inheritance;
     agent::Agent* agent;  // on the first loop; null without --endpoints
   };

@@ -30,11 +30,11 @@ size_t thread_count(const Options& options) {
 // One router for each loop. Made and destroyed on the loops' own threads.
 class Node::Routers {
  public:
-  Routers(loop::LoopThreads& threads, Process& process, const Routes& routes,
+  Routers(loop::LoopThreads& threads, Process& process, HostState& host, const Routes& routes,
           const std::optional<otlp::Options>& tracing)
       : threads_(threads), background_(process.background), routers_(threads.size()) {
     on_each([&](size_t i) {
-      routers_[i] = std::make_unique<Router>(threads_[i], i, process, routes, tracing);
+      routers_[i] = std::make_unique<Router>(threads_[i], i, process, host, routes, tracing);
     });
   }
   ~Routers() {
@@ -79,13 +79,22 @@ Node::Node(loop::EventLoop& main_loop, const Options& options, env::FileSystem& 
   process_.sockets = &inheritance.sockets;
   process_.local_clients = std::make_shared<usage::LocalClients>(inheritance.sockets);
   process_.has_predecessor = inheritance.predecessor.has_value();
+  process_.host_problems = [this] { return host_.problem_lines(); };
+  process_.describe_host_queues = [this](const env::Executor& loop, debug::Part& part) {
+    if (host_.agent == nullptr || &host_.agent->executor() != &loop) return;
+    if (const dns::Server* const dns = host_.agent->dns()) {
+      part.add("dns_connections", dns->connections()).add("dns_lease_calls", dns->lease_calls());
+    }
+  };
+  host_.api = {options.dns.prefix, options.services_domain,
+               agent_options(options).services.lease.lifetime_ms()};
 }
 
 Node::~Node() {
   if (!threads_) return;
   threads_->run_on(0, [this] {
     agent_pages_.clear();
-    process_.agent = nullptr;
+    host_.agent = nullptr;
     agent_.reset();
     dns_records_.reset();
   });
@@ -115,8 +124,8 @@ Status Node::load() {
                     {"version"})
       .with({kVersion})
       .set(1);
-  process_.declarations.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
-                                logger_);
+  host_.declarations.emplace(loop_, service_sources(options_), options_.data_dir + "/services",
+                             logger_);
   process_.browsers = options_.browsers;
   for (const Options::Route& route : options_.routes) {
     std::ranges::copy(route.hosts, std::back_inserter(process_.browsers.own_hosts));
@@ -130,15 +139,16 @@ Status Node::load() {
 Status Node::start() {
   CHECK(!threads_);
   GATEHOUSE_RETURN_IF_ERROR(load());
+  CHECK(host_.declarations.has_value());
   threads_.emplace("proxy", thread_count(options_));
-  routers_ = std::make_unique<Routers>(*threads_, process_, routes_, options_.tracing);
+  routers_ = std::make_unique<Routers>(*threads_, process_, host_, routes_, options_.tracing);
   if (!options_.nowhere()) threads_->run_on(0, [this] { create_agent(); });
   const auto router_on = [&routers = *routers_](const env::Executor& executor) -> Router& {
     return routers.on(executor);
   };
   entrances_.emplace(loop_, threads_->loops(), router_on, options_, routes_, process_);
   lifecycle_.emplace(Lifecycle::Parts{loop_, *threads_, router_on, *entrances_, routes_, process_,
-                                      inheritance_, agent_.get()},
+                                      *host_.declarations, inheritance_, agent_.get()},
                      options_);
   prepared_ = lifecycle_->prepare([this] {
     // DNS first: clients get every socket from systemd that is still unclaimed.
@@ -149,17 +159,17 @@ Status Node::start() {
 }
 
 void Node::create_agent() {
-  CHECK(threads_ && process_.declarations && routes_.back()->name.empty());
+  CHECK(threads_ && host_.declarations && routes_.back()->name.empty());
   loop::EventLoop& first = (*threads_)[0];
   agent::AgentOptions options = agent_options(options_);
-  options.failing_files = &process_.failing_files;
-  options.problems = &process_.host_problems;
+  options.failing_files = &host_.failing_files;
+  options.problems = &host_.problems;
   options.member_tls = routes_.back()->member_tls.get();
   host_cluster_.emplace(routers_->first().members(routes_.size() - 1));
   agent_ =
       std::make_unique<agent::Agent>(first, *host_cluster_, std::move(options), process_.registry,
-                                     *process_.declarations, routes_.back()->registered);
-  process_.agent = agent_.get();
+                                     *host_.declarations, routes_.back()->registered);
+  host_.agent = agent_.get();
   const auto add_page = [&](std::string_view name, auto describe) {
     agent_pages_.push_back(
         process_.pages.add(name, "loop 0", first, std::bind_front(describe, agent_.get())));

@@ -50,6 +50,7 @@ class Node {
   upgrade::Inheritance& inheritance_;
   Process process_;
   const log::Logger& logger_ = process_.logger;
+  HostState host_;
   Routes routes_;
   std::unique_ptr<tls::ReloadingContext> client_tls_;  // null for clear text
   std::optional<loop::LoopThreads> threads_;

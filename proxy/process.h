@@ -3,8 +3,11 @@
 
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "common/debug/pages.h"
 #include "common/env/background_pool.h"
@@ -16,15 +19,8 @@
 #include "etcd/transcode/transcoder.h"
 #include "etcd/usage/audit_log.h"
 #include "proxy/debug_pages.h"
-#include "proxy/host/declarations/store.h"
-#include "proxy/host/problems.h"
-#include "proxy/host/templates/failing_files.h"
 #include "proxy/limits/client_limits.h"
 #include "proxy/usage/local_clients.h"
-
-namespace gatehouse::agent {
-class Agent;
-}
 
 namespace gatehouse::proxy {
 
@@ -38,10 +34,9 @@ struct Process {
   debug::Pages pages{debug_pages()};
   const transcode::Transcoder transcoder;
   std::optional<limits::ClientLimits> client_limits;  // where there are any
-  std::optional<agent::Store> declarations;           // there before the first request
-  agent::Agent* agent = nullptr;                      // likewise, unless there are no endpoints
-  templates::FailingFiles failing_files;
-  agent::HostProblems host_problems;
+  // What the host adds to /readyz, and to the item of /debug/queues for this loop.
+  std::function<std::vector<std::string>()> host_problems;
+  std::function<void(const env::Executor& loop, debug::Part& part)> describe_host_queues;
   env::BackgroundThreads background;                  // converts large REST responses
   web::BrowserRules browsers;
   rpc::HealthService health;

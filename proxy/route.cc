@@ -6,7 +6,6 @@
 #include "common/base/check.h"
 #include "common/net/address.h"
 #include "common/rpc/reflection.h"
-#include "common/web/answer.h"
 #include "etcd/access/rpc_routes.h"
 #include "etcd/client/methods.h"
 #include "etcd/client/txn_splitter.h"
@@ -14,8 +13,6 @@
 #include "etcd/lasting_methods.h"
 #include "etcd/rpcs.h"
 #include "proxy/api/write.h"
-#include "proxy/host/agent.h"
-#include "proxy/host/dns/service_list.h"
 #include "proxy/key_space/confined.h"
 #include "proxy/mirrored_records.h"
 #include "proxy/upstream/releases.h"
@@ -103,10 +100,7 @@ const char* cause_of_denial(const Shared& shared) {
 // do. DNS reports on its own mirror.
 std::vector<std::string> other_problems(const Shared& shared) {
   std::vector<std::string> problems;
-  if (shared.name.empty()) problems = shared.process.host_problems.lines();
-  for (const std::string& file : shared.process.failing_files.all()) {
-    if (shared.name.empty()) problems.push_back("file " + file + " is not current");
-  }
+  if (shared.name.empty()) problems = shared.process.host_problems();
   const auto list = shared.mirrors.list();
   for (const auto& each : *list) {
     if (each->automatic() || shared.mirrors.is_internal(*each)) continue;
@@ -245,11 +239,7 @@ void Route::show() {
     part.add("keep_alives", keep_alives_.waiting());
     part.add("held_calls", upstream_.calls_held());
     part.add("rest_calls", local_.calls_in_flight());
-    const agent::Agent* const agent = shared_.process.agent;
-    if (!shared_.name.empty() || agent == nullptr || &agent->executor() != &loop_) return;
-    if (const dns::Server* const dns = agent->dns()) {
-      part.add("dns_connections", dns->connections()).add("dns_lease_calls", dns->lease_calls());
-    }
+    if (shared_.name.empty()) shared_.process.describe_host_queues(loop_, part);
   });
   add(kWatchersPage, [this](debug::Part& part) { from_mirrors_.watch.tell(part); });
   if (keeper_) add(kMirrorsPage, [this](debug::Part& part) { keeper_->describe(part); });
@@ -270,50 +260,6 @@ void Route::end_waiting_calls() {
 
 std::unique_ptr<http::StreamHandler> Route::start_call(http::ServerStream& stream) {
   return server_.start(stream, loop_);
-}
-std::unique_ptr<http::StreamHandler> Route::start_cluster_services(http::ServerStream& stream) {
-  if (!options_.host_services) return etcd::start_cluster_services(stream, listing_source());
-  return etcd::start_cluster_services(stream, listing_source(), options_.host_services->prefix,
-                                      options_.host_services->domain);
-}
-std::unique_ptr<http::StreamHandler> Route::start_cluster_hosts(http::ServerStream& stream) {
-  if (!options_.host_services) return etcd::start_cluster_hosts(stream, listing_source());
-  return etcd::start_cluster_hosts(stream, listing_source(), options_.host_services->prefix);
-}
-std::unique_ptr<http::StreamHandler> Route::start_service_list(http::ServerStream& stream) {
-  if (!options_.host_services) return nullptr;
-  return dns::start_service_list(stream, listing_source(), options_.host_services->prefix,
-                                 options_.host_services->domain);
-}
-std::unique_ptr<http::StreamHandler> Route::start_local_services(http::ServerStream& stream) {
-  if (!options_.host_services) return nullptr;
-  const bool anonymous = !shared_.account && !shared_.voucher;
-  return agent::start_api(
-      stream, {loop_, local(), as_proxy_, *shared_.process.declarations, shared_.process.agent,
-               *options_.host_services, options_.key_namespace,
-               anonymous ? agent::Trust::kInOutage : agent::Trust::kNone});
-}
-
-std::unique_ptr<http::StreamHandler> Route::start_trusted(http::ServerStream& stream) {
-  if (!options_.host_services || !shared_.process.declarations) return nullptr;
-  agent::ApiOptions services = *options_.host_services;
-  services.prefix.insert(0, options_.key_namespace);
-  const http::RequestHead& head = stream.request();
-  if (web::path_of(head).starts_with("/local/")) {
-    return agent::start_api(
-        stream, {loop_, as_proxy_, as_proxy_, *shared_.process.declarations, shared_.process.agent,
-                 *options_.host_services, options_.key_namespace, agent::Trust::kAlways});
-  }
-  if (web::path_of(head) == "/debug/services") {
-    return shared_.process.pages.start(stream, loop_, [](std::string_view) { return true; });
-  }
-  // Another prefix would expose whatever else the proxy's user may read.
-  if (head.method != "GET" || web::path_of(head) != "/cluster/services" ||
-      web::query_has(web::query_of(head), "prefix")) {
-    return nullptr;
-  }
-  return etcd::start_cluster_services(stream, {as_proxy_, shared_.process.background},
-                                      services.prefix, services.domain);
 }
 
 net::TcpDialer& Route::dialer_for(const std::string& address, net::TcpDialer& over_tls) {

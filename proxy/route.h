@@ -25,14 +25,12 @@
 #include "common/trace/tracer.h"
 #include "etcd/access/http_caller.h"
 #include "etcd/gateway/gateway.h"
-#include "etcd/services/handler.h"
 #include "etcd/v2keys/expiry.h"
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/advertise/roster.h"
 #include "proxy/api/services.h"
 #include "proxy/call_log.h"
-#include "proxy/host/api.h"
 #include "proxy/identity/certificate_locks.h"
 #include "proxy/identity/voucher.h"
 #include "proxy/key_space/key_space.h"
@@ -67,7 +65,6 @@ struct RouteOptions {
   std::optional<v2keys::Options> v2;     // --enable-v2
   bool ends_v2_nodes = false;            // one loop of several does
   bool idle_method_metrics = true;       // --metrics-idle-methods
-  std::optional<agent::ApiOptions> host_services;  // of the route without a name
 };
 
 // What the loops have in common of one route. Outlives them.
@@ -112,13 +109,6 @@ class Route {
 
   // For gRPC's requests.
   std::unique_ptr<http::StreamHandler> start_call(http::ServerStream& stream);
-  // Handlers for the table in router.cc. The last two return null if the route has no services.
-  std::unique_ptr<http::StreamHandler> start_cluster_services(http::ServerStream& stream);
-  std::unique_ptr<http::StreamHandler> start_cluster_hosts(http::ServerStream& stream);
-  std::unique_ptr<http::StreamHandler> start_service_list(http::ServerStream& stream);
-  std::unique_ptr<http::StreamHandler> start_local_services(http::ServerStream& stream);
-  // Changes and lists services with the proxy's own permissions. Null for any other request.
-  std::unique_ptr<http::StreamHandler> start_trusted(http::ServerStream& stream);
 
   // The proxy is stopping: after a moment, ends watches and waiting Lock and Campaign calls.
   void end_waiting_calls();
@@ -128,6 +118,9 @@ class Route {
   v2keys::Service* v2() { return v2_.get(); }  // null without --enable-v2
   const admin::Context& admin_context() const { return admin_; }
   etcd::PasswordTarget& local() { return with_passwords_; }
+  // For calls with the proxy's own user. They are not confined to the namespace.
+  etcd::PasswordTarget& as_proxy() { return as_proxy_; }
+  const Shared& shared() const { return shared_; }
   etcd::TokenCache& tokens() { return tokens_; }
   usage::Recorder& recorder() { return recorder_; }
   upstream::Upstream& members() { return upstream_; }
@@ -139,7 +132,6 @@ class Route {
 
  private:
   void show();
-  etcd::ListingSource listing_source() { return {local(), shared_.process.background}; }
   net::TcpDialer& dialer_for(const std::string& address, net::TcpDialer& over_tls);
   rpc::SubchannelOptions connection_for(const std::string& address) const;
 

@@ -37,10 +37,11 @@ std::unique_ptr<http::StreamHandler> refuse(http::ServerStream& stream, const St
 
 }  // namespace
 
-Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Routes& routes,
-               const std::optional<otlp::Options>& tracing)
+Router::Router(loop::EventLoop& loop, size_t index, Process& process, HostState& host,
+               const Routes& routes, const std::optional<otlp::Options>& tracing)
     : loop_(loop),
       process_(process),
+      host_(host),
       to_collector_(loop, {}),
       spans_(tracing ? std::make_unique<otlp::Exporter>(loop, entropy_, to_collector_, *tracing,
                                                         process.logger, process.registry)
@@ -59,7 +60,7 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, const Rout
                                               spans_ ? &spans_->tracer() : nullptr, lasting_));
     Route& route = *routes_.back();
     access_.try_emplace(&route, route, suffix);
-    for (const std::string& host : options.hosts) by_host_.emplace(host, routes_.back().get());
+    for (const std::string& name : options.hosts) by_host_.emplace(name, routes_.back().get());
     if (shared->name.empty()) others_ = routes_.back().get();
   }
   process.health.add_to(own_);
@@ -88,6 +89,9 @@ Router::Table Router::make_table() {
   const auto ask_members = [](auto handler) {
     return
         [handler](auto& stream, Route* route) { return handler(stream, route->admin_context()); };
+  };
+  const auto for_host = [this](auto handler) {
+    return [this, handler](auto& stream, Route* route) { return handler(stream, *route, host_); };
   };
   return {
       {{{"/v3/*", "/v3beta/*", "/v3alpha/*"},
@@ -123,16 +127,14 @@ Router::Table Router::make_table() {
       {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
        [](auto& stream, Route* route) { return usage::start_page(stream, route->local()); }},
       {{{"/cluster/services"}, kGet, kAsCaller, {.no_cors = true}},
-       [](auto& stream, Route* route) { return route->start_cluster_services(stream); }},
-      {{{"/cluster/hosts"}, kGet, kAsCaller, {.no_cors = true}},
-       [](auto& stream, Route* route) { return route->start_cluster_hosts(stream); }},
-      {{{"/services"}, kGetOr404, kAsCaller},
-       [](auto& stream, Route* route) { return route->start_service_list(stream); }},
+       for_host(start_cluster_services)},
+      {{{"/cluster/hosts"}, kGet, kAsCaller, {.no_cors = true}}, for_host(start_cluster_hosts)},
+      {{{"/services"}, kGetOr404, kAsCaller}, for_host(start_service_list)},
       {{{"/local/services", "/local/services/*", "/local/host/drain"},
         kAny,
         kLocalAsCaller,
         {.json_errors = true}},
-       [](auto& stream, Route* route) { return route->start_local_services(stream); }},
+       for_host(start_local_services)},
       // The location is relative, because a reverse proxy may have added a path.
       {{{"/"}, kGetOr404, kPublic},
        [](auto& stream, Route*) {
@@ -226,7 +228,7 @@ std::unique_ptr<http::StreamHandler> Router::dispatch(http::ServerStream& stream
   if (row == nullptr || row->permission == etcd::HttpPermission::kPublic) return serve(stream);
   if (auto refusal = row->refuse(stream)) return refusal;
   if (entrance.trusted && route != nullptr) {
-    if (auto handler = route->start_trusted(stream)) return handler;
+    if (auto handler = start_trusted(stream, *route, host_)) return handler;
   }
   if (route == nullptr || !row->options.rate_limited) return as_caller(stream, route, serve);
   return QueuedRequest::start(stream, route->members(),

@@ -29,6 +29,7 @@
 #include "common/rpc/server.h"
 #include "common/web/compression.h"
 #include "etcd/access/http_routes.h"
+#include "proxy/host_routes.h"
 #include "proxy/process.h"
 #include "proxy/route.h"
 #include "proxy/waves.h"
@@ -47,10 +48,9 @@ struct Entrance {
 
 class Router {
  public:
-  // `index` is that of the loop: the first has what a proxy has once. Process and routes outlive
-  // it.
-  Router(loop::EventLoop& loop, size_t index, Process& process, const Routes& routes,
-         const std::optional<otlp::Options>& tracing);
+  // `index` is that of the loop: the first has what a proxy has once. All references outlive it.
+  Router(loop::EventLoop& loop, size_t index, Process& process, HostState& host,
+         const Routes& routes, const std::optional<otlp::Options>& tracing);
 
   std::unique_ptr<http::StreamHandler> start(http::ServerStream& stream, const Entrance& entrance);
 
@@ -106,6 +106,7 @@ class Router {
 
   loop::EventLoop& loop_;
   Process& process_;
+  HostState& host_;
   env::SystemEntropy entropy_;
   net::TcpDialer to_collector_;
   std::unique_ptr<otlp::Exporter> spans_;  // where they are wanted

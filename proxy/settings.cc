@@ -265,10 +265,6 @@ Result<Routes> load_routes(const Options& options, Process& process, env::FileSy
     if (!endpoints.ok()) return endpoints.status();
     RouteOptions route = route_options(options, destination, *endpoints);
     route.hosts = std::move(hosts);
-    if (name.empty()) {
-      route.host_services = {options.dns.prefix, options.services_domain,
-                             agent_options(options).services.lease.lifetime_ms()};
-    }
     mirror::MirrorsOptions mirrors = mirrors_options(destination);
     if (name.empty() && options.dns_address) add_dns_mirror(options, mirrors);
     routes.push_back(
