@@ -279,14 +279,14 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
         Panel("Range requests by source", LINES, "reqps",
               ((rate("gatehouse_proxy_cache_requests_total", "result"), "{{result}}"),),
               "hit: served from a mirror. stale_wait: served after the mirror caught up. miss: forwarded to a member. "
-              "joined: shared another request's response. bypass: not eligible for a mirror."),
+              "joined: shared a call with other requests. bypass: not eligible for a mirror."),
         Panel("Linearizable read wait time", LINES, "s",
               quantiles("gatehouse_proxy_linearizable_wait_seconds", "instance", "{{instance}}"),
               "Time until the mirror reaches the cluster's current revision; normally one network round trip.",
               no_value="Requires linearizable reads from a mirror"),
         Panel("Revision probes", LINES, "ops",
               ((rate("gatehouse_proxy_revision_probes_total", "instance"), "{{instance}}"),),
-              "Requests for the current revision. Concurrent linearizable reads share one."),
+              "Calls for shared gets, proofs and the current revision. Concurrent linearizable reads share one."),
         # In front of etcd before 3.5.13, a mirror of unchanged keys stays at the revision at which each proxy loaded it.
         Panel("Mirror lag", LINES, "short",
               ((lag_or_zero("gatehouse_proxy_cache_revision", "job, prefix, route", while_rising=True),

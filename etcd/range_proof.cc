@@ -26,6 +26,13 @@ std::string encode_proof_query(const ProofQuery& query) {
   return request;
 }
 
+std::string encode_values_query(const KeyRange& range, int64_t revision, int64_t limit) {
+  std::string request = encode_range(range);
+  codec::append_int64_field(request, fields::RangeRequest::kLimit, limit);
+  codec::append_int64_field(request, fields::RangeRequest::kRevision, revision);
+  return request;
+}
+
 std::string encode_digest_query(const KeyRange& range, int64_t revision) {
   std::string request = encode_range(range);
   codec::append_int64_field(request, fields::RangeRequest::kRevision, revision);

@@ -28,6 +28,9 @@ struct ProofQuery {
 };
 std::string encode_proof_query(const ProofQuery& query);
 
+// Asks for the pairs themselves.
+std::string encode_values_query(const KeyRange& range, int64_t revision, int64_t limit);
+
 // A member's digest covers only this many keys of the range.
 inline constexpr int64_t kMaxDigestKeys = 10'000;
 // It is sent with the metadata kAskDigestKey, with any value. Other servers return only the count.
@@ -48,7 +51,7 @@ class RangeDigest {
   uint64_t value_ = 0;
 };
 
-// The response to either request. Its views refer to the encoded RangeResponse.
+// The response to any of these requests. Its views refer to the encoded RangeResponse.
 struct Proof {
   struct Pair : KeyValue {
     std::string_view record;

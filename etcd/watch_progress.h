@@ -1,4 +1,4 @@
-// Which servers can be trusted with a watch progress request, and to deliver every event.
+// Which servers can be trusted with a watch progress request.
 #pragma once
 
 #include <array>
@@ -27,13 +27,6 @@ inline bool has_reliable_progress(int64_t version) {
 }
 inline bool has_reliable_progress(std::string_view version) {
   return has_reliable_progress(version_number(version));
-}
-
-// Before 3.4.38, 3.5.24 and 3.6.6, another client's watch at a negative revision makes watchers
-// that are catching up skip events (etcd-io/etcd#20693). Gatehouse members report 3.7.
-inline bool has_complete_watches(int64_t version) {
-  return version >= 3'006'006 || (version >= 3'005'024 && version < 3'006'000) ||
-         (version >= 3'004'038 && version < 3'005'000);
 }
 
 }  // namespace gatehouse::etcd

@@ -3,6 +3,7 @@
 // Thread: the upstream's loop.
 #pragma once
 
+#include "common/metrics/metrics.h"
 #include "etcd/client/txn_splitter.h"
 #include "proxy/host/sources/cluster.h"
 #include "proxy/upstream/account.h"
@@ -14,7 +15,8 @@ namespace gatehouse::proxy {
 class HostCluster final : public sources::Cluster {
  public:
   // The upstream outlives it and its calls.
-  explicit HostCluster(upstream::Upstream& upstream) : upstream_(upstream) {}
+  HostCluster(upstream::Upstream& upstream, metrics::Counter lost_events)
+      : upstream_(upstream), lost_events_(lost_events) {}
 
   std::unique_ptr<rpc::ClientCall> start(std::string_view path, const rpc::CallOptions& options,
                                          rpc::ClientHandler& handler) override {
@@ -36,6 +38,7 @@ class HostCluster final : public sources::Cluster {
   void on_watch_canceled(std::string_view reason) override {
     if (upstream::Account* account = upstream_.options().account) account->on_refused(reason);
   }
+  void on_lost_event() override { lost_events_.add(); }
 
   std::vector<std::string> endpoints() const override { return upstream_.endpoints(); }
   std::optional<int64_t> revision_of(uint64_t member_id) const override {
@@ -51,6 +54,7 @@ class HostCluster final : public sources::Cluster {
   }
 
   upstream::Upstream& upstream_;
+  const metrics::Counter lost_events_;
   upstream::Target calls_{upstream_, unary(kAnyConnection)};
   client::TxnSplitter splitter_{calls_, [this] { return withstands_txn_reads(upstream_); }};
 };

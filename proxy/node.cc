@@ -165,7 +165,8 @@ void Node::create_agent() {
   options.failing_files = &host_.failing_files;
   options.problems = &host_.problems;
   options.member_tls = routes_.back()->member_tls.get();
-  host_cluster_.emplace(routers_->first().members(routes_.size() - 1));
+  host_cluster_.emplace(routers_->first().members(routes_.size() - 1),
+                        routes_.back()->mirror_metrics.lost_events);
   agent_ =
       std::make_unique<agent::Agent>(first, *host_cluster_, std::move(options), process_.registry,
                                      *host_.declarations, routes_.back()->registered);

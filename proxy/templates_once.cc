@@ -76,7 +76,7 @@ Result<templates::Snapshots> read_template_inputs(Options options, const Templat
     if (snapshots.empty()) return;
     if (!host_address.empty() || std::ranges::all_of(selected, renders)) loop.stop();
   };
-  HostCluster cluster(route.members());
+  HostCluster cluster(route.members(), routes->front()->mirror_metrics.lost_events);
   sources::MemoryLimit limit(agent_options(options).max_input_bytes);
   const templates::InputFeed feed(cluster, limit, where, selected, saved,
                                   [&](templates::Snapshots all) {

@@ -75,7 +75,7 @@ async function showKept() {
 const FORWARDED = "gatehouse_proxy_cache_forwarded_total";
 const CAUSES = {
   unmirrored: "The key has not been read repeatedly, or automatic mirrors are off",
-  linearizable: "The read needs a member anyway, and too few others could share the request",
+  linearizable: "The read needs a member anyway, and is small or one page of a list",
   loading: "The mirror is being loaded or verified",
   large: "The range is too large for its use, or for --mirror-max-bytes",
   hot: "The range's changes cost more bytes than its reads",

@@ -14,9 +14,10 @@ inline constexpr std::string_view kForwardedFor = "x-gatehouse-for";
 // Marks a request that the proxy makes for itself, perhaps with a client's credentials. It only
 // labels the call in the audit log and in reports, and does not count beside kForwardedFor.
 inline constexpr std::string_view kPurpose = "x-gatehouse-purpose";
-// Its values. The first two are what the cache costs the members.
+// Its values. The first three are what the cache costs the members.
 inline constexpr std::string_view kForMirror = "mirror";
 inline constexpr std::string_view kForPermission = "permission check";
+inline constexpr std::string_view kForGets = "shared gets";
 inline constexpr std::string_view kForProxy = "proxy";
 
 // The path of a socket may hold bytes that a header cannot.

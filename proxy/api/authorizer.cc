@@ -6,13 +6,8 @@
 #include "common/base/prefix.h"
 #include "common/codec/proto_fields.h"
 #include "etcd/access/credentials.h"
-#include "etcd/client/methods.h"
 #include "etcd/fields.h"
 #include "etcd/response_header.h"
-#include "etcd/usage/forwarded.h"
-#include "proxy/mirror/history_check.h"
-#include "proxy/mirror/reader.h"
-#include "proxy/mirror/revision_question.h"
 
 namespace gatehouse::proxy::api {
 
@@ -59,17 +54,11 @@ bool covers(PermittedAt permission, const mirror::Store& store, const mirror::Tr
          store.unchanged_since(permission.revision, tree, range, deletions);
 }
 
-struct PermissionQuestion final : Misses::Waiter {
+struct PermissionQuestion final : upstream::Questions::Waiter {
   PermissionQuestion(Authorizer& the_authorizer, Authorizer::Waiter& the_waiter)
       : authorizer(the_authorizer), waiter(the_waiter) {}
 
-  void on_metadata(const rpc::Metadata& initial) override {
-    const std::string_view encoded = rpc::find(initial, etcd::kGrantKey).value_or("");
-    grant = etcd::decode_grant(encoded).value_or(etcd::AccessGrant());
-  }
-  void on_answer(const rpc::CallResult& result, std::string_view response) override {
-    authorizer.on_answer(*this, result, response);
-  }
+  void on_answered(const upstream::Answer& answer) override { authorizer.on_answer(*this, answer); }
 
   KeyRange asked() const { return {asked_key, asked_end}; }
 
@@ -99,7 +88,7 @@ struct PermissionQuestion final : Misses::Waiter {
   rpc::Metadata metadata;
   std::string key;
   std::string end;
-  int64_t revision = 0;
+  bool alone = false;  // a shared call has been refused
   bool serializable = false;
   bool automatic = false;         // the mirror
   std::vector<uint64_t> renewed;  // the permissions that are asked for in place of asked()
@@ -108,8 +97,6 @@ struct PermissionQuestion final : Misses::Waiter {
   size_t directories = 0;
   std::string asked_key;
   std::string asked_end;
-  uint64_t asked_ms = 0;  // no later than the member was
-  etcd::AccessGrant grant;
 };
 
 Authorizer::Waiter::Waiter() = default;
@@ -120,13 +107,9 @@ bool has_credentials(const rpc::Metadata& metadata) {
                      [](const auto& entry) { return is_credential(entry.first); });
 }
 
-Authorizer::Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics,
-                       UpstreamLimits limits, mirror::Loans* loans)
-    : upstream_(upstream),
-      executor_(upstream.executor()),
-      metrics_(metrics),
-      loans_(loans),
-      questions_(upstream, client::kTxn.path, limits, mirror::Reader::kPatienceMs) {}
+Authorizer::Authorizer(upstream::Upstream& upstream, upstream::Questions& questions,
+                       mirror::Loans* loans)
+    : upstream_(upstream), executor_(upstream.executor()), loans_(loans), questions_(questions) {}
 
 std::optional<PermittedAt> Authorizer::allows(const rpc::Metadata& metadata,
                                               const KeyRange& range) {
@@ -142,16 +125,13 @@ std::optional<PermittedAt> Authorizer::allows_in_outage(const rpc::Metadata& met
 }
 
 void Authorizer::ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror,
-                     const KeyRange& range, bool serializable, Waiter& waiter, int64_t revision) {
+                     const KeyRange& range, bool serializable, Waiter& waiter) {
   waiter.question_ = std::make_unique<PermissionQuestion>(*this, waiter);
   PermissionQuestion& question = *waiter.question_;
   question.credentials = credentials_of(metadata);
   question.metadata = mirror::credentials_in(metadata);
-  question.metadata.emplace_back(usage::kPurpose, usage::kForPermission);
-  question.metadata.emplace_back(etcd::kAskGrantKey, "true");
   question.key = range.key;
   question.end = range.end;
-  question.revision = revision;
   question.serializable = serializable;
   question.automatic = mirror.automatic();
   const bool wide = is_worth_asking_widely(question.credentials, mirror, range);
@@ -206,7 +186,7 @@ bool Authorizer::ask_renewal(PermissionQuestion& question) {
     question.renewed.push_back(id);
     request += encode_permission_check(range, /*serializable=*/true);
   }
-  send(question, request);
+  send(question, request, /*alone=*/true);
   return true;
 }
 
@@ -227,31 +207,34 @@ void Authorizer::choose(PermissionQuestion& question) {
 
 void Authorizer::ask_next(PermissionQuestion& question) {
   choose(question);
-  std::string request = encode_permission_check(question.asked(), question.serializable);
-  if (question.revision > 0) {
-    std::string operation;
-    codec::append_bytes_field(operation, fields::RequestOp::kRequestRange,
-                              mirror::revision_request(question.asked_key, question.revision));
-    codec::append_bytes_field(request, fields::TxnRequest::kSuccess, operation);
+  const bool may_fail = question.alone || question.cut != kAsWanted ||
+                        was_refused(question.metadata, question.asked());
+  send(question, encode_permission_check(question.asked(), question.serializable), may_fail);
+}
+
+void Authorizer::send(PermissionQuestion& question, const std::string& request, bool alone) {
+  questions_.ask(question.metadata,
+                 {.kind = upstream::Question::Kind::kPermission,
+                  .request = request,
+                  .serializable = question.serializable,
+                  .alone = alone},
+                 question);
+}
+
+void Authorizer::on_answer(PermissionQuestion& question, const upstream::Answer& answer) {
+  const Status& status = answer.status;
+  const bool allowed = status.ok();
+  const bool unanswered =
+      status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
+  if (!allowed && !unanswered && answer.shared) {
+    question.alone = true;
+    return ask_next(question);
   }
-  send(question, request);
-}
-
-void Authorizer::send(PermissionQuestion& question, const std::string& request) {
-  question.asked_ms = executor_.now_ms();
-  const bool joined = questions_.ask(question.metadata, request, /*may_join=*/false, question);
-  if (!joined) metrics_.authorizations.add();
-}
-
-void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& result,
-                           std::string_view response) {
-  const bool allowed = result.status.ok();
-  const bool unanswered = result.status.code() == StatusCode::kUnavailable ||
-                          result.status.code() == StatusCode::kDeadlineExceeded;
-  const uint64_t until_ms = question.asked_ms + kValidMs;
-  const etcd::ResponseHeader header =
-      allowed ? mirror::header_of(response) : etcd::ResponseHeader();
-  const PermittedAt at{header.revision, question.grant.version, question.asked_ms};
+  const uint64_t until_ms = answer.asked_ms + kValidMs;
+  const etcd::AccessGrant grant =
+      etcd::decode_grant(rpc::find(answer.initial, etcd::kGrantKey).value_or(""))
+          .value_or(etcd::AccessGrant());
+  const PermittedAt at{answer.header.revision, grant.version, answer.asked_ms};
   if (allowed && question.renewed.empty()) {
     recent_.remember(question.credentials, question.asked(), /*allowed=*/true, until_ms, at);
     on_allowed(question.metadata, question.asked(), at, /*lend=*/question.automatic);
@@ -263,9 +246,9 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
   } else if (!unanswered) {
     const bool renewal = !question.renewed.empty();
     on_refused(question.credentials, renewal ? std::nullopt : std::optional(question.asked()),
-               result.status);
+               status);
     if (!std::exchange(question.renewed, {}).empty()) return ask_next(question);
-    if (result.status.code() == StatusCode::kPermissionDenied && question.cut != kAsWanted) {
+    if (status.code() == StatusCode::kPermissionDenied && question.cut != kAsWanted) {
       question.narrow();
       return ask_next(question);
     }
@@ -275,8 +258,8 @@ void Authorizer::on_answer(PermissionQuestion& question, const rpc::CallResult& 
       (done->credentials.empty() || stale_permission(done->metadata, {done->key, done->end}))) {
     return done->waiter.on_stale_permission();
   }
-  done->waiter.grant_ = done->grant;
-  done->waiter.on_authorized(header);
+  done->waiter.grant_ = grant;
+  done->waiter.on_authorized(answer.header);
 }
 
 std::optional<PermittedAt> Authorizer::stale_permission(const rpc::Metadata& metadata,

@@ -3,12 +3,12 @@
 //
 // The question is a transaction that reads the range in the branch that is not taken: a member
 // checks the permissions of both, and then has nothing to do but to tell its revision. So it costs
-// the same for one key and for all of them, and its answer holds as of that revision, which is also
-// all that a linearizable read waits for.
+// the same for one key and for all of them, and its answer holds as of that revision.
 //
-//   linearizable   asked after the read has come, with all others that wait by then
-//   serializable   a yes counts for kValidMs, for all that is within its range; it is what the
-//                  member knows by then, and needs no leader, as the read itself
+//   a new watcher        asked after it has come, and linearizable
+//   a serializable read  a yes counts for kValidMs, for all that is within its range; it is what
+//                        the member knows by then, and needs no leader, as the read itself
+//   a linearizable read  is not asked for: the member checks its proof (read_proof.h)
 //
 // A yes covers no key that has changed after its revision, because the permission may have been
 // revoked in between. Only a Gatehouse member can show that it was not (etcd/access_grant.h). An
@@ -35,10 +35,9 @@
 #include "common/rpc/metadata.h"
 #include "etcd/access_grant.h"
 #include "etcd/key_range.h"
-#include "proxy/api/misses.h"
 #include "proxy/api/permission_cache.h"
-#include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
+#include "proxy/upstream/questions.h"
 
 namespace gatehouse::proxy::api {
 
@@ -85,7 +84,7 @@ class Authorizer {
 
   // All outlive it. Nobody waits when it is destroyed. `loans` receives the credentials that may
   // read automatic mirrors.
-  Authorizer(upstream::Upstream& upstream, const mirror::Metrics& metrics, UpstreamLimits limits,
+  Authorizer(upstream::Upstream& upstream, upstream::Questions& questions,
              mirror::Loans* loans = nullptr);
   // Null, the default, disables them.
   void set_stale_permissions(std::shared_ptr<StalePermissions> stale) { stale_ = std::move(stale); }
@@ -98,9 +97,9 @@ class Authorizer {
                                               const etcd::KeyRange& range);
   std::optional<PermittedAt> stale_permission(const rpc::Metadata& metadata,
                                               const etcd::KeyRange& range);
-  // `range` is within the mirror. With a `revision`, the check also fails if that cannot be read.
+  // `range` is within the mirror.
   void ask(const rpc::Metadata& metadata, const mirror::Mirror& mirror, const etcd::KeyRange& range,
-           bool serializable, Waiter& waiter, int64_t revision = 0);
+           bool serializable, Waiter& waiter);
   void cancel(Waiter& waiter);
 
   // For proofs, which members check like any read.
@@ -125,16 +124,14 @@ class Authorizer {
   // Sets the widest range that has not been refused lately.
   void choose(PermissionQuestion& question);
   bool ask_renewal(PermissionQuestion& question);
-  void send(PermissionQuestion& question, const std::string& request);
+  void send(PermissionQuestion& question, const std::string& request, bool alone);
   void ask_next(PermissionQuestion& question);
-  void on_answer(PermissionQuestion& question, const rpc::CallResult& result,
-                 std::string_view response);
+  void on_answer(PermissionQuestion& question, const upstream::Answer& answer);
 
   const upstream::Upstream& upstream_;
   env::Executor& executor_;
-  const mirror::Metrics& metrics_;
   mirror::Loans* const loans_;
-  Misses questions_;
+  upstream::Questions& questions_;
   PermissionCache recent_;
   std::shared_ptr<StalePermissions> stale_;
 };

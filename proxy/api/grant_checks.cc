@@ -6,7 +6,6 @@
 #include "etcd/client/methods.h"
 #include "etcd/usage/forwarded.h"
 #include "proxy/api/authorizer.h"
-#include "proxy/mirror/reader.h"
 
 namespace gatehouse::proxy::api {
 
@@ -19,7 +18,7 @@ void GrantChecks::ask(const mirror::Caller& caller, const etcd::AccessGrant& gra
   question.waiting.push_back(std::move(done));
   if (question.call) return;
   rpc::CallOptions options;
-  options.deadline_ms = upstream_.executor().now_ms() + mirror::Reader::kPatienceMs;
+  options.deadline_ms = upstream_.executor().now_ms() + upstream::Questions::kTimeoutMs;
   options.metadata = caller.credentials;
   options.metadata.emplace_back(usage::kPurpose, usage::kForPermission);
   options.metadata.emplace_back(etcd::kAskGrantKey, encoded);

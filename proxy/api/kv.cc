@@ -7,7 +7,6 @@
 
 #include "common/codec/proto_fields.h"
 #include "etcd/fields.h"
-#include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
 #include "proxy/api/range_handler.h"
 #include "proxy/mirror/range.h"
@@ -40,12 +39,12 @@ class RangeStream final : public RangeHandler {
  private:
   static constexpr size_t kPieceBytes = rpc::kPartWindowBytes;
 
-  bool accepts_large() const override { return false; }
+  bool relays() const override { return false; }
 
   // The rest has no such answer: a member says so.
   bool can_answer() const override {
-    if (!mirror::streamable(query_)) return false;
-    const Mirror* mirror = reader_.find(query_.range());
+    if (!mirror::streamable(read().query)) return false;
+    const Mirror* mirror = read().find_mirror();
     return mirror == nullptr || mirror->members_stream() || adds_streams(*mirror);
   }
 
@@ -55,18 +54,19 @@ class RangeStream final : public RangeHandler {
     return !mirror.automatic() && !mirror.members_stream();
   }
 
-  void answer_from(const mirror::Tree& tree, int64_t revision) override {
-    etcd::append_header(header_, mirror_->header(revision));
-    if (query_.sort_target != 0) {
-      sorted_.emplace(tree, query_, mirror_->keys_only_with_lease());
+  void answer_from(Mirror& mirror, const mirror::Tree& tree,
+                   const etcd::ResponseHeader& header) override {
+    etcd::append_header(header_, header);
+    if (read().query.sort_target != 0) {
+      sorted_.emplace(tree, read().query, mirror.keys_only_with_lease());
     } else {
-      pieces_.emplace(tree, query_, mirror_->keys_only_with_lease());
+      pieces_.emplace(tree, read().query, mirror.keys_only_with_lease());
     }
     pump();
   }
 
   void pump() {
-    while (call_.can_send()) {
+    while (read().call.can_send()) {
       std::string rows;
       if (sorted_ ? sorted_->read_rows(kPieceBytes, rows) : pieces_->next(kPieceBytes, rows)) {
         count_saved(rows);
@@ -81,13 +81,13 @@ class RangeStream final : public RangeHandler {
   }
 
   void count_saved(std::string_view rows) {
-    if (Mirror* const mirror = reader_.find(query_.range())) mirror->count_saved(rows.size());
-    count_served(rows.size());
+    if (Mirror* const mirror = read().find_mirror()) mirror->count_saved(rows.size());
+    read().count_served(rows.size());
   }
 
   void finish(const Status& status) {
     pieces_.reset();
-    call_.finish(status);
+    read().call.finish(status);
   }
 
   void send(std::string_view header, std::string_view rest) {
@@ -95,23 +95,23 @@ class RangeStream final : public RangeHandler {
     codec::append_tag(message, RangeStreamResponse::kRangeResponse, codec::WireType::kBytes);
     codec::append_varint(message, header.size() + rest.size());
     message.append(header).append(rest);
-    call_.send(message);
+    read().call.send(message);
   }
 
-  void ask_member(std::string_view request, bool bypass) override {
-    const mirror::MirrorList& mirrors = reader_.list();
+  void ask_member(const mirror::Decision& decision, bool bypass) override {
+    const mirror::MirrorList& mirrors = read().reader.list();
     const bool adds = std::any_of(mirrors.begin(), mirrors.end(),
                                   [](const auto& mirror) { return adds_streams(*mirror); });
     // The whole as one piece is what members before 3.7 can do.
-    if (adds && mirror::streamable(query_)) return RangeHandler::ask_member(request, bypass);
-    const mirror::Metrics& metrics = reader_.metrics();
+    if (adds && mirror::streamable(read().query)) return RangeHandler::ask_member(decision, bypass);
+    const mirror::Metrics& metrics = read().reader.metrics();
     (bypass ? metrics.bypass : metrics.miss).add();
     metrics.cache_misses.add();
     pass_on_ = passthrough_factory(
         upstream_, rpc_, limits_, nullptr,
         [this](const rpc::ServerCall&, std::string_view message) { on_member_message(message); });
-    member_side_ = pass_on_(call_);
-    member_side_->on_message(request);
+    member_side_ = pass_on_(read().call);
+    member_side_->on_message(read().request_for(decision));
     member_side_->on_half_close();
   }
   void hand_on(std::string_view response) override { send({}, response); }
@@ -122,8 +122,8 @@ class RangeStream final : public RangeHandler {
     if (!fields.next() || fields.number() != RangeStreamResponse::kRangeResponse) return;
     const int64_t revision = etcd::header_revision(fields.bytes());
     if (revision == 0) return;  // only the last piece has a header
-    reader_.raise_floor(gateway::session_of(call_.peer()), revision);
-    note_demand(received_bytes_);
+    read().raise_floor(revision);
+    read().note_demand(received_bytes_, /*truncated=*/read().query.limit > 0);
   }
 
   const Rpc& rpc_;

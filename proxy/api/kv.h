@@ -2,16 +2,17 @@
 //
 //   serializable                     at once, with the mirror's revision in the header, unless that
 //                                    lacks a write or an event that a client has seen
-//   linearizable                     after a proof or a probe, if that is worth it (mirror/read_check.h)
-//   with an older revision           from the window, else by a member
+//   linearizable                     after a proof (read_proof.h), if that is worth it
+//   with an older revision           from the window if it is serializable, else by a member
 //   "x-gatehouse-max-staleness: 1s"  as serializable while the mirror is surely no older than that,
 //                                    else as linearizable; a Go duration
 //
-// Who comes with a token is authorised first (authorizer.h).
+// A serializable read with a token is authorized first (authorizer.h).
 //
 // A member answers: ranges of no mirror, mirrors that do not serve, those who may not read,
-// requests that are wrong or have fields not known here. Ranges without a mirror get one if they
-// are read repeatedly (mirror/demand.h). Answers from mirrors carry "x-gatehouse-source:
+// requests that are wrong or have fields not known here. Concurrent gets share a call there
+// (member_read.h). Ranges without a mirror get one if they are read repeatedly
+// (mirror/demand.h). Answers from mirrors carry "x-gatehouse-source:
 // mirror" and "x-gatehouse-age: 12ms" - how long ago the mirror was surely up to date - where the
 // client gave a bound, the mirror has not been confirmed for some seconds, or is from disk.
 //
@@ -22,11 +23,11 @@
 
 #include "common/rpc/server.h"
 #include "proxy/api/authorizer.h"
-#include "proxy/api/concurrent_reads.h"
+#include "proxy/api/get_sizes.h"
 #include "proxy/api/misses.h"
 #include "proxy/api/passthrough.h"
-#include "proxy/api/read_proofs.h"
 #include "proxy/mirror/reader.h"
+#include "proxy/upstream/questions.h"
 
 namespace gatehouse::proxy::api {
 
@@ -35,8 +36,8 @@ struct ReadSources {
   mirror::Reader& reader;
   Misses& misses;
   Authorizer& authorizer;
-  ReadProofs& proofs;
-  ConcurrentReads& concurrent;
+  upstream::Questions& questions;
+  GetSizes& sizes;
 };
 
 rpc::Server::HandlerFactory range_factory(const ReadSources& sources);

@@ -33,9 +33,8 @@ void append_part(std::string& key, std::string_view part) {
 
 }  // namespace
 
-Misses::Misses(upstream::Upstream& upstream, std::string_view path, UpstreamLimits limits,
-               uint64_t timeout_ms)
-    : upstream_(upstream), path_(path), limits_(limits), timeout_ms_(timeout_ms) {}
+Misses::Misses(upstream::Upstream& upstream, UpstreamLimits limits)
+    : upstream_(upstream), limits_(limits) {}
 
 Misses::~Misses() { CHECK(flights_.empty()); }
 
@@ -92,7 +91,6 @@ void Misses::start(Flight& flight, std::optional<uint64_t> deadline_ms) {
   options.max_receive_bytes = limits_.max_receive_bytes;
   options.wait_for_ready = flight.now.front()->wait_for_ready();
   options.deadline_ms = deadline_ms;
-  if (timeout_ms_ != 0) options.deadline_ms = upstream_.executor().now_ms() + timeout_ms_;
   MemberCall::Large large;
   if (flight.now.front()->accepts_large()) {
     large = [this, &flight](const MemberCall::Answer& first, size_t size) {
@@ -101,8 +99,9 @@ void Misses::start(Flight& flight, std::optional<uint64_t> deadline_ms) {
   }
   flight.memory.reset();
   flight.call = std::make_unique<MemberCall>(
-      upstream_, path_, upstream::Repeat::kUntilAnswered, std::move(options), flight.request,
-      [this, &flight](MemberCall::Answer& answer) { on_answer(flight, answer); }, std::move(large));
+      upstream_, client::kRange.path, upstream::Repeat::kUntilAnswered, std::move(options),
+      flight.request, [this, &flight](MemberCall::Answer& answer) { on_answer(flight, answer); },
+      std::move(large));
 }
 
 void Misses::cancel(Waiter& waiter) {
@@ -148,8 +147,7 @@ void Misses::on_large(Flight& flight, const MemberCall::Answer& first, size_t si
     join(unique_key(), flight.metadata, flight.request, true, *other);
   }
   std::unique_ptr<MemberCall> call = std::move(flight.call);
-  if (path_ == client::kRange.path)
-    call->allow_resume({&upstream_, flight.metadata, flight.request});
+  call->allow_resume({&upstream_, flight.metadata, flight.request});
   start_next(flight);
   if (!first.initial.empty()) waiter.on_metadata(first.initial);
   waiter.on_relay(std::move(call), first.response);

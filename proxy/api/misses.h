@@ -69,10 +69,8 @@ class Misses {
     std::list<Waiter*>::iterator place_;
   };
 
-  // Both outlive it. Nobody waits when it is destroyed. timeout_ms: of an upstream call; 0: it goes
-  // on as long as somebody waits for it.
-  Misses(upstream::Upstream& upstream, std::string_view path, UpstreamLimits limits,
-         uint64_t timeout_ms = 0);
+  // The upstream outlives it. Nobody waits when it is destroyed.
+  Misses(upstream::Upstream& upstream, UpstreamLimits limits);
   ~Misses();
 
   // `metadata` goes with the request. Returns whether an upstream call was shared.
@@ -92,9 +90,7 @@ class Misses {
   std::string unique_key() { return std::to_string(++unshared_calls_); }
 
   upstream::Upstream& upstream_;
-  const std::string path_;
   const UpstreamLimits limits_;
-  const uint64_t timeout_ms_;
   uint64_t unshared_calls_ = 0;
   std::unordered_map<std::string, std::unique_ptr<Flight>> flights_;
 };

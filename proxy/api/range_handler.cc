@@ -2,29 +2,29 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "common/base/check.h"
 #include "common/base/duration.h"
-#include "common/codec/proto_fields.h"
-#include "etcd/access/credentials.h"
 #include "etcd/access/source_headers.h"
-#include "etcd/fields.h"
 #include "etcd/gateway/peer.h"
 #include "etcd/response_header.h"
-#include "etcd/usage/forwarded.h"
 #include "proxy/mirror/range.h"
 
 namespace gatehouse::proxy::api {
 namespace {
 
+using mirror::Action;
 using mirror::Forwarded;
 using mirror::Mirror;
 using mirror::Permission;
+using mirror::Reply;
 using mirror::State;
 
-constexpr std::string_view kMaxStaleness = "x-gatehouse-max-staleness";
-// Confirmed once a second, as a rule.
+// A mirror is normally confirmed once a second.
 constexpr uint64_t kOldMs = 3000;
 
 class MirrorSource final : public rpc::ResponseSource {
@@ -37,497 +37,376 @@ class MirrorSource final : public rpc::ResponseSource {
   mirror::RangeCursor cursor_;
 };
 
+// Its last check was omitted because nobody used it, so its age is no sign of trouble.
+bool has_rested(const Mirror& mirror, uint64_t now_ms) {
+  return mirror.rested_ms() != 0 && now_ms < mirror.rested_ms() + kOldMs;
+}
+
+// Whether a member answers it in the same way as part of a Txn, and without its other metadata.
+bool is_plain_get(const Read& read) {
+  const auto for_member = [](const auto& entry) { return entry.first.starts_with("gatehouse-"); };
+  return read.query.range().point() && !read.query.serializable && read.query.revision == 0 &&
+         !read.max_age_ms && std::ranges::none_of(read.call.metadata(), for_member);
+}
+
 }  // namespace
 
 RangeHandler::RangeHandler(rpc::ServerCall& call, const ReadSources& sources)
-    : call_(call),
-      reader_(sources.reader),
-      misses_(sources.misses),
-      authorizer_(sources.authorizer),
-      proofs_(sources.proofs),
-      concurrent_reads_(sources.concurrent),
+    : read_(call, sources),
       permission_(has_credentials(call.metadata()) ? Permission::kUnchecked
-                                                   : Permission::kAnonymous),
-      counted_(!rpc::find(call.metadata(), etcd::kFromPage)) {}
+                                                   : Permission::kAnonymous) {}
 
 void RangeHandler::on_half_close() {
-  if (!etcd::parse_range_request(request_, query_) || !mirror::answerable(query_) ||
-      !can_answer() || (authenticated() && query_.range().empty())) {
-    return forward(Forwarded::kUnsupported);
-  }
-  mirror_ = reader_.find(query_.range());
-  if (!query_.serializable && (mirror_ != nullptr || reader_.mirrors().options().automatic)) {
-    ticket_.emplace(concurrent_reads_, call_.metadata(), mirror_ != nullptr);
-    concurrent_ = ticket_->is_in_crowd();
-  }
-  if (mirror_ == nullptr) return forward(why_unmirrored());
-  const uint64_t now_ms = reader_.executor().now_ms();
-  if (const auto bound = rpc::find(call_.metadata(), kMaxStaleness); bound && has_contents()) {
-    const Result<std::chrono::nanoseconds> parsed = parse_duration(*bound);
-    if (!parsed.ok() || parsed->count() < 0) {
-      return call_.finish(
-          invalid_argument(std::string(kMaxStaleness) + ": not a duration such as 500ms"));
+  if (!parse_request()) return;
+  if (read_.supported) return act();
+  forward({.action = Action::kForward, .reason = Forwarded::kUnsupported}, /*mirrored=*/false);
+}
+
+bool RangeHandler::parse_request() {
+  const etcd::RangeQuery& query = read_.query;
+  const rpc::ServerCall& call = read_.call;
+  const bool authenticated = permission_ != Permission::kAnonymous;
+  read_.supported = etcd::parse_range_request(read_.request, read_.query) &&
+                    mirror::answerable(query) && can_answer() &&
+                    !(authenticated && query.range().empty());
+  if (!read_.supported) return true;
+  const auto bound = rpc::find(call.metadata(), kMaxStalenessKey);
+  const Mirror* const mirror = bound || query.serializable ? read_.find_mirror() : nullptr;
+  if (mirror != nullptr) {
+    needed_revision_ = std::max(read_.reader.floor_of(gateway::session_of(call.peer())),
+                                mirror->written(read_.now_ms()));
+    if (gateway::is_rest(call.peer())) {
+      needed_revision_ = std::max(needed_revision_, mirror->rest_floor.get());
     }
-    bounded_ = true;
-    max_age_ms_ = static_cast<uint64_t>(*parsed / std::chrono::milliseconds(1));
-    query_.serializable = reader_.age_ms(*mirror_) <= max_age_ms_;
   }
-  if (query_.serializable) {
-    needed_ =
-        std::max(reader_.floor_of(gateway::session_of(call_.peer())), mirror_->written(now_ms));
-    if (gateway::is_rest(call_.peer())) needed_ = std::max(needed_, mirror_->rest_floor.get());
+  if (bound && mirror != nullptr &&
+      (mirror->serving(authenticated) || (!authenticated && mirror->state() == State::kFromDisk))) {
+    const Result<std::chrono::nanoseconds> age = parse_duration(*bound);
+    if (!age.ok() || age->count() < 0) {
+      read_.call.finish(
+          invalid_argument(std::string(kMaxStalenessKey) + ": not a duration such as 500ms"));
+      return false;
+    }
+    read_.max_age_ms = static_cast<uint64_t>(*age / std::chrono::milliseconds(1));
+  }
+  if (read_.reader.mirrors().options().automatic && relays() && is_plain_get(read_)) {
+    read_.get_subject = read_.sizes.subject_of(query.key, call.metadata());
+  }
+  return true;
+}
+
+void RangeHandler::on_can_send() {
+  if (auto* const member = std::get_if<MemberRead>(&phase_)) member->on_can_send();
+  if (auto* const writer = std::get_if<rpc::ResponseWriter>(&phase_)) writer->write();
+}
+
+// ---- The facts
+
+mirror::Facts RangeHandler::gather_facts(Mirror* mirror) {
+  const etcd::RangeQuery& query = read_.query;
+  mirror::Reader& reader = read_.reader;
+  mirror::Facts facts{
+      .mirrored = mirror != nullptr,
+      .member_answers = member_answered_ ? *member_answered_ : reader.member_answers(),
+      .saturated = read_.questions.saturated(),
+      .request =
+          query.serializable ? mirror::Request::kSerializable : mirror::Request::kLinearizable,
+      .permission = permission_,
+      .reply = outcome_.reply,
+      .revisions = {.requested = std::max<int64_t>(query.revision, 0),
+                    .needed = needed_revision_,
+                    .asked = asked_revision_,
+                    .proven = outcome_.header.revision},
+      .small_get = read_.get_subject && read_.sizes.expected(*read_.get_subject) &&
+                   read_.questions.can_share()};
+  if (read_.max_age_ms) {
+    const bool met = mirror != nullptr && reader.age_ms(*mirror) <= *read_.max_age_ms;
+    facts.bound = met ? mirror::Bound::kMet : mirror::Bound::kExceeded;
+  }
+  if (mirror == nullptr) {
+    if (!query.serializable) return facts;
+    facts.obstacle = reader.mirrors().demand.obstacle(query.range()).value_or(facts.obstacle);
+    return facts;
+  }
+  const uint64_t now_ms = read_.now_ms();
+  const uint64_t age_ms = reader.age_ms(*mirror);
+  const uint64_t max_stale_ms = reader.mirrors().options().max_stale_ms;
+  const uint64_t cut_off_ms = mirror->cut_off_since_ms();
+  facts.condition = mirror->condition();
+  facts.automatic = mirror->automatic();
+  facts.can_reach = mirror->can_reach();
+  facts.relayed = mirror->relayed();
+  facts.overdue = mirror->overdue(now_ms);
+  facts.unconfirmed = age_ms > kOldMs;
+  // A borrowed mirror has no credentials for a check while it is not read.
+  facts.unchecked = has_rested(*mirror, now_ms) || (mirror->borrowed() && facts.unconfirmed);
+  facts.expired = max_stale_ms != 0 && age_ms > max_stale_ms;
+  facts.disputed = mirror->disputed(now_ms);
+  facts.requires_leader = rpc::find(read_.call.metadata(), "hasleader") == "true";
+  facts.may_wait = !wait_failed_ && (cut_off_ms == 0 || now_ms < cut_off_ms + Mirror::kDeliveryMs);
+  facts.lacks_write = mirror->awaits_change(now_ms);
+  if (!facts.linearizable()) {
+    gather_for_permission(*mirror, facts);
+  } else if (facts.reply != Reply::kProven) {
+    gather_for_proof(*mirror, facts);
+  }
+  return facts;
+}
+
+void RangeHandler::gather_for_proof(Mirror& mirror, mirror::Facts& facts) {
+  const rpc::Metadata& metadata = read_.call.metadata();
+  const etcd::KeyRange range = read_.query.range();
+  const bool refused = read_.authorizer.was_refused(metadata, range);
+  facts.proof = mirror::measure_proof(read_.reader.view(mirror).tree, read_.query);
+  facts.proof.doubted = mirror.wants_proof();
+  facts.proof.shareable = !refused && read_.questions.can_share();
+  facts.proof.whole = !refused && read_.questions.crowded() &&
+                      mirror.store.keys() <= mirror::kCheapProofKeys &&
+                      mirror.store.view_bytes() <= mirror::kCheapProofBytes &&
+                      read_.authorizer.may_ask_for_all(metadata, mirror, range);
+}
+
+void RangeHandler::gather_for_permission(Mirror& mirror, mirror::Facts& facts) {
+  const rpc::Metadata& metadata = read_.call.metadata();
+  const etcd::KeyRange range = read_.query.range();
+  const mirror::Store& store = mirror.store;
+  if (permission_ == Permission::kUnchecked) {
+    std::optional<PermittedAt> known = read_.authorizer.allows(metadata, range);
+    if (!known) known = read_.authorizer.allows_in_outage(metadata, mirror, range);
+    if (known) permit(*known);
+  } else if (permission_ == Permission::kAnonymous) {
+    permitted_.asked_ms = std::max(permitted_.asked_ms, store.anonymous_ms());
+    permitted_.revision = std::max(permitted_.revision, store.anonymous_revision());
+  }
+  facts.permission = permission_;
+  mirror::Revisions& at = facts.revisions;
+  const mirror::View& view = read_.reader.view(mirror);
+  at.mirror = view.revision;
+  at.permitted = permitted_.revision;
+  std::optional<mirror::Tree> older;
+  if (at.requested != 0 && at.requested != at.mirror) {
+    older = store.at(at.requested);
+    if (!older) at.oldest = at.mirror;
+  }
+  if (permission_ == Permission::kUnchecked || facts.condition.state() == State::kFromDisk) return;
+  // In an outage nobody can be asked, and a key's absence shows no value.
+  using enum mirror::Store::Deletions;
+  facts.changed =
+      !covers(permitted_, store, older ? *older : view.tree, older ? at.requested : at.mirror,
+              range, facts.member_answers ? kRuledOut : kUnlessUnknown);
+  if (!facts.changed) return;
+  at.oldest = std::max(at.oldest, store.horizon());
+  at.shown = std::max(read_.reader.highest_seen(), store.shown_revision());
+  const uint64_t age_ms = read_.now_ms() - std::min(read_.now_ms(), permitted_.asked_ms);
+  const uint64_t max_stale_ms = read_.reader.mirrors().options().max_stale_ms;
+  facts.permission_expired = age_ms > read_.max_age_ms.value_or(UINT64_MAX) ||
+                             (max_stale_ms != 0 && age_ms > max_stale_ms);
+}
+
+void RangeHandler::permit(PermittedAt at) {
+  permitted_ = at;
+  if (permission_ == Permission::kUnchecked) permission_ = Permission::kGranted;
+}
+
+// ---- The phases
+
+void RangeHandler::act() {
+  phase_.emplace<Idle>();
+  Mirror* const mirror = read_.find_mirror();  // it may have changed or gone during a wait
+  const mirror::Decision decision = mirror::decide(gather_facts(mirror));
+  if (decision.action == Action::kShare || decision.action == Action::kForward) {
+    // Otherwise the client's next read would find the mirror behind again.
+    if (mirror != nullptr && decision.reason == Forwarded::kStale) mirror->want(needed_revision_);
+    return forward(decision, mirror != nullptr);
+  }
+  CHECK(mirror != nullptr && decision.action != Action::kProbe);
+  if (decision.action == Action::kServe) return serve(*mirror, decision.revision);
+  if (started_us_ == 0) started_us_ = read_.reader.executor().now_us();
+  if (decision.action == Action::kAuthorize) {
+    asked_revision_ = mirror->store.revision();
+    phase_.emplace<Authorizing>(*this, *mirror);
+  } else if (decision.action == Action::kHold) {
+    phase_.emplace<CatchingUp>(*this, *mirror, decision.revision);
+  } else {
+    phase_.emplace<ReadProof>(read_, *mirror, decision.action, [this](ReadProof::Outcome outcome) {
+      outcome_ = std::move(outcome);
+      act();
+    });
+  }
+}
+
+RangeHandler::Authorizing::Authorizing(RangeHandler& handler, const Mirror& mirror)
+    : handler_(handler), asked_ms_(handler.read_.now_ms()) {
+  const Read& read = handler.read_;
+  read.authorizer.ask(read.call.metadata(), mirror, read.query.range(), /*serializable=*/true,
+                      *this);
+}
+
+void RangeHandler::Authorizing::on_authorized(const etcd::ResponseHeader& header) {
+  Mirror* const mirror = handler_.read_.find_mirror();
+  if (header.revision == 0) {
+    handler_.outcome_.reply = Reply::kRefused;
+    return handler_.act();
+  }
+  if (mirror != nullptr && mirror->verified()) mirror->set_identity(header);  // for its term
+  if (mirror != nullptr && handler_.permission_ == Permission::kAnonymous) {
+    mirror->store.note_anonymous_access(header.revision, asked_ms_);
+  }
+  handler_.permit({header.revision, grant().version, asked_ms_});
+  handler_.member_answered_ = true;
+  handler_.act();
+}
+
+void RangeHandler::Authorizing::on_stale_permission() {
+  const Read& read = handler_.read_;
+  const Mirror* const mirror = read.find_mirror();
+  // If the mirror was confirmed meanwhile, a member is there to decide.
+  if (mirror == nullptr || std::cmp_greater(mirror->fresh_ms(), handler_.started_us_ / 1000)) {
+    return on_authorized({});
+  }
+  handler_.permit(read.authorizer.stale_permission(read.call.metadata(), read.query.range())
+                      .value_or(handler_.permitted_));
+  handler_.member_answered_ = false;
+  handler_.act();
+}
+
+RangeHandler::CatchingUp::CatchingUp(RangeHandler& handler, Mirror& mirror, int64_t revision)
+    : handler_(handler) {
+  handler.read_.reader.wait_for(mirror, revision, *this);
+}
+
+void RangeHandler::CatchingUp::on_reached(const Status& status) {
+  if (status.ok()) {
+    handler_.needed_revision_ = awaited_revision();  // after a restore, it may be lower
+  } else {
+    handler_.wait_failed_ = true;
+    handler_.member_answered_.reset();
+  }
+  handler_.act();
+}
+
+void RangeHandler::forward(const mirror::Decision& decision, bool mirrored) {
+  const Forwarded reason = decision.reason;
+  if (read_.counted) read_.reader.metrics().forwarded[static_cast<size_t>(reason)].add();
+  needed_revision_ = std::max(needed_revision_, decision.revision);
+  const bool eligible = reason == Forwarded::kRevision || reason == Forwarded::kLinearizable;
+  ask_member(decision, /*bypass=*/!read_.supported || (mirrored && !eligible));
+}
+
+void RangeHandler::ask_member(const mirror::Decision& decision, bool bypass) {
+  MemberRead::Owner& owner = *this;
+  phase_.emplace<MemberRead>(read_, owner, decision, bypass);
+}
+
+void RangeHandler::on_revoked(bool available) {
+  if (available) {
+    outcome_.reply = Reply::kOutdated;
+  } else {
+    member_answered_ = false;
   }
   act();
 }
 
-void RangeHandler::on_can_send() {
-  if (writer_) writer_->write();
-  if (relayed_) relayed_->on_client_can_send();
+// ---- The mirror's answer
+
+bool RangeHandler::must_await_turn(const mirror::Tree& tree) {
+  constexpr size_t kFewKeys = 16;
+  const etcd::RangeQuery& query = read_.query;
+  if (had_turn_ || query.range().point() || query.count_only) return false;
+  had_turn_ = tree.count(query.range()) > kFewKeys &&
+              !read_.reader.lists().begin(phase_.emplace<AwaitingTurn>(*this));
+  return had_turn_;
 }
 
-void RangeHandler::answer_from(const mirror::Tree& tree, int64_t revision) {
+void RangeHandler::serve(Mirror& mirror, int64_t revision) {
+  const uint64_t now_ms = read_.now_ms();
+  const uint64_t age_ms = read_.reader.age_ms(mirror);
+  if (outcome_.reply == Reply::kProven) {
+    if (must_await_turn(outcome_.keys)) return;
+    // The mirror may not be there yet, and the client's next read must not go back.
+    read_.raise_floor(revision);
+    const uint64_t waited_ms = (read_.reader.executor().now_us() - started_us_) / 1000;
+    return send_answer(mirror, std::exchange(outcome_.keys, {}), outcome_.header,
+                       std::min(age_ms, waited_ms), std::min(age_ms, waited_ms) > kOldMs);
+  }
+  const mirror::View& view = read_.reader.view(mirror);
+  if (must_await_turn(view.tree)) return;
+  const int64_t shown = read_.query.revision > 0 ? read_.query.revision : revision;
+  std::optional<mirror::Tree> older;
+  if (shown != view.revision) {
+    older = mirror.store.at(shown);
+    // Another loop has just shortened the window.
+    if (!older) return forward({.action = Action::kForward, .reason = Forwarded::kRevision}, true);
+  }
+  mirror.store.note_shown(revision);
+  const uint64_t permitted_age_ms =
+      revision < view.revision ? now_ms - std::min(now_ms, permitted_.asked_ms) : 0;
+  send_answer(mirror, older ? *older : view.tree, mirror.header(revision),
+              std::max(age_ms, permitted_age_ms),
+              permitted_age_ms > kOldMs || (age_ms > kOldMs && !has_rested(mirror, now_ms)));
+}
+
+void RangeHandler::send_answer(Mirror& mirror, const mirror::Tree& tree,
+                               const etcd::ResponseHeader& header, uint64_t age_ms, bool old) {
+  read_.reader.count_read(mirror);
+  const mirror::Metrics& metrics = read_.reader.metrics();
+  if (started_us_ != 0) {
+    const uint64_t waited_us = read_.reader.executor().now_us() - started_us_;
+    metrics.probe_seconds.observe(static_cast<double>(waited_us) / 1e6);
+  }
+  if (read_.counted) {
+    (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
+    metrics.cache_hits.add();
+  }
+  rpc::Metadata initial;
+  if (read_.max_age_ms || old || mirror.state() == State::kFromDisk) {
+    initial = {{"x-gatehouse-source", "mirror"},
+               {"x-gatehouse-age", std::to_string(age_ms) + "ms"}};
+  }
+  if (gateway::is_rest(read_.call.peer())) initial.emplace_back(etcd::kCacheHeader, "hit");
+  if (!initial.empty()) read_.call.send_initial_metadata(initial);
+  answer_from(mirror, tree, header);
+}
+
+void RangeHandler::answer_from(Mirror& mirror, const mirror::Tree& tree,
+                               const etcd::ResponseHeader& header) {
+  constexpr size_t kKeptBytes = size_t{1} << 20;
+  constexpr size_t kCopiedBytes = size_t{32} << 10;
+  const etcd::RangeQuery& query = read_.query;
+  rpc::ServerCall& call = read_.call;
   thread_local std::string response;
   response.clear();
-  etcd::append_header(response, mirror_->header(revision));
+  etcd::append_header(response, header);
   const size_t header_bytes = response.size();
-  const bool with_lease = mirror_->keys_only_with_lease();
+  const bool with_lease = mirror.keys_only_with_lease();
   // Most responses are small, so try that first, unless it could mean sorting twice.
-  if (mirror::needs_sorting(query_) ||
-      !mirror::append_range_fields(tree, query_, with_lease, response, rpc::max_built_bytes())) {
+  if (mirror::needs_sorting(query) ||
+      !mirror::append_range_fields(tree, query, with_lease, response, rpc::max_built_bytes())) {
     response.resize(header_bytes);
-    mirror::RangeCursor cursor(tree, query_, with_lease);
+    mirror::RangeCursor cursor(tree, query, with_lease);
     if (cursor.size() > rpc::max_built_bytes()) {
-      reader_.count_saved(*mirror_, cursor.size());
-      count_served(cursor.size());
-      return stream({response, std::make_unique<MirrorSource>(std::move(cursor)), nullptr}, {});
+      read_.reader.count_saved(mirror, cursor.size());
+      read_.count_served(cursor.size());
+      rpc::ResponseWriter::Response large{
+          response, std::make_unique<MirrorSource>(std::move(cursor)), nullptr};
+      const auto finish = [&call](const Status& status) { call.finish(status); };
+      return phase_.emplace<rpc::ResponseWriter>(call, std::move(large), finish).write();
     }
     cursor.read(SIZE_MAX, response);
   }
-  reader_.count_saved(*mirror_, response.size());
-  count_served(response.size());
+  read_.reader.count_saved(mirror, response.size());
+  read_.count_served(response.size());
   // A list is given away rather than copied, if it fills the memory that would go with it.
   if (response.size() > kCopiedBytes && 2 * response.size() >= response.capacity()) {
     std::vector<std::string> whole(1);
     whole.front().swap(response);
     response.reserve(std::min(whole.front().size(), kKeptBytes));
-    call_.send_pieces(std::move(whole));
+    call.send_pieces(std::move(whole));
   } else {
-    call_.send(response);
+    call.send(response);
   }
-  call_.finish(Status());
+  call.finish(Status());
   if (response.capacity() > kKeptBytes) std::string().swap(response);
-}
-
-void RangeHandler::ask_member(std::string_view request, bool bypass) {
-  joined_ = misses_.ask(usage::forwarded_metadata(call_.metadata(), call_.peer().address), request,
-                        query_.serializable && !bounded_ && !linearized_, *this);
-  if (joined_) ticket_.reset();  // identical reads need no mirror to share a call
-  if (!counted_) return;
-  const mirror::Metrics& metrics = reader_.metrics();
-  (joined_ ? metrics.joined : bypass ? metrics.bypass : metrics.miss).add();
-  metrics.cache_misses.add();
-}
-
-void RangeHandler::count_served(size_t bytes) {
-  if (counted_) reader_.metrics().served_bytes.add(bytes);
-}
-
-void RangeHandler::note_demand(size_t bytes) {
-  if (!use_) return;
-  reader_.mirrors().note_forwarded(*std::exchange(use_, std::nullopt), query_.range(), bytes,
-                                   reader_.find(query_.range()), call_.metadata(),
-                                   reader_.executor().now_ms());
-}
-
-void RangeHandler::abandon() {
-  reader_.cancel(*this);
-  misses_.cancel(*this);
-  authorizer_.cancel(*this);
-  proofs_.cancel(*this);
-  leave();
-  patience_.reset();
-  writer_.reset();
-  relayed_.reset();
-}
-
-void RangeHandler::stream(rpc::ResponseWriter::Response response, const rpc::Metadata& trailing) {
-  writer_ = std::make_unique<rpc::ResponseWriter>(
-      call_, std::move(response),
-      [this, trailing](const Status& status) { call_.finish(status, trailing); });
-  writer_->write();
-}
-
-bool RangeHandler::has_contents() const {
-  return mirror_->serving(authenticated()) ||
-         (!authenticated() && mirror_->state() == State::kFromDisk);
-}
-
-bool RangeHandler::rested(uint64_t now_ms) const {
-  return mirror_->rested_ms() != 0 && now_ms < mirror_->rested_ms() + kOldMs;
-}
-
-mirror::Check RangeHandler::choose_check(uint64_t now_ms) const {
-  if (mirror_->automatic() && concurrent_reads_.paused()) return mirror::Check::kNone;
-  mirror::ReadFacts facts{.automatic = mirror_->automatic(),
-                          .trusted = reader_.mirrors().trusts_watch(*mirror_, now_ms),
-                          .wants_proof = mirror_->wants_proof(),
-                          .mirror_keys = mirror_->store.keys(),
-                          .mirror_bytes = mirror_->store.view_bytes(),
-                          .near = concurrent_reads_.members_are_near(),
-                          .crowd = concurrent_,
-                          .point = query_.range().point(),
-                          .worthwhile = bounded_,
-                          .past = query_.revision > 0};
-  // The gets of a crowd are the hot path, and their size would change nothing.
-  if (!concurrent_ || !query_.range().point()) {
-    mirror::measure_read(mirror_->store.view()->tree, query_, facts);
-  }
-  const mirror::Check check = mirror::choose_check(facts);
-  return check == mirror::Check::kProveRange && proofs_.full() ? mirror::Check::kNone : check;
-}
-
-mirror::Facts RangeHandler::gather_facts() {
-  const uint64_t now_ms = reader_.executor().now_ms();
-  const uint64_t age_ms = reader_.age_ms(*mirror_);
-  const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
-  const uint64_t cut_off_ms = mirror_->cut_off_since_ms();
-  const int64_t revision = mirror_->store.revision();
-  if (permission_ == Permission::kUnchecked && query_.serializable) {
-    std::optional<PermittedAt> known = authorizer_.allows(call_.metadata(), query_.range());
-    if (!known) known = authorizer_.allows_in_outage(call_.metadata(), *mirror_, query_.range());
-    if (known) permit(*known);
-  }
-  // The outcome of a probe stays valid unless the watch has lost its trust meanwhile.
-  if (!query_.serializable &&
-      (check_ != mirror::Check::kProbe || !reader_.mirrors().trusts_watch(*mirror_, now_ms))) {
-    check_ = choose_check(now_ms);
-  }
-  return {
-      .condition = mirror_->condition(),
-      .automatic = mirror_->automatic(),
-      .borrowed = mirror_->borrowed(),
-      .can_reach = mirror_->can_reach(),
-      .relayed = mirror_->relayed(),
-      .overdue = mirror_->overdue(now_ms),
-      .rested = rested(now_ms),
-      .unconfirmed = age_ms > kOldMs,
-      .expired = max_stale_ms != 0 && age_ms > max_stale_ms,
-      .member_answers = member_answered_ ? *member_answered_ : reader_.member_answers(),
-      .disputed = mirror_->disputed(now_ms),
-      .request =
-          query_.serializable ? mirror::Request::kSerializable : mirror::Request::kLinearizable,
-      .permission = permission_,
-      .requires_leader = rpc::find(call_.metadata(), "hasleader") == "true",
-      .older = query_.revision > 0 && query_.revision != revision,
-      .check = check_,
-      .probed = probed(),
-      .behind = needed_ > revision,
-      .lacks_write = mirror_->awaits_change(now_ms),
-      .may_wait = !wait_failed_ && (cut_off_ms == 0 || now_ms < cut_off_ms + Mirror::kDeliveryMs)};
-}
-
-// After each wait, because the mirror may have changed or gone.
-void RangeHandler::proceed() {
-  mirror_ = reader_.find(query_.range());
-  mirror_ != nullptr ? act() : forward(why_unmirrored());
-}
-
-void RangeHandler::act() {
-  const mirror::Decision decision = mirror::decide(gather_facts());
-  if (decision.action == mirror::Action::kServe) return answer();
-  if (decision.action == mirror::Action::kForward) {
-    // Otherwise the client's next read would find the mirror behind again.
-    if (decision.reason == Forwarded::kStale) mirror_->want(needed_);
-    return forward(decision);
-  }
-  if (started_us_ == 0) started_us_ = reader_.executor().now_us();
-  if (decision.action == mirror::Action::kHold) return hold();
-  if (decision.action == mirror::Action::kProve) {
-    return proofs_.ask(call_, *mirror_, query_.range(), check_, *this);
-  }
-  if (decision.action == mirror::Action::kProbe) {
-    return reader_.wait_current(*mirror_, *this, std::max<int64_t>(query_.revision, 0));
-  }
-  authorize();
-}
-
-void RangeHandler::authorize() {
-  if (started_us_ == 0) started_us_ = reader_.executor().now_us();
-  asked_at_ = mirror_->store.revision();
-  asked_ms_ = reader_.executor().now_ms();
-  if (!query_.serializable && query_.revision <= 0) mirror_->expect_probe(asked_ms_);
-  authorizer_.ask(call_.metadata(), *mirror_, query_.range(), query_.serializable, *this,
-                  query_.serializable ? 0 : query_.revision);
-}
-
-void RangeHandler::permit(PermittedAt at) {
-  permitted_ = at;
-  if (authenticated()) permission_ = Permission::kGranted;
-}
-
-bool RangeHandler::may_show(const mirror::Tree& tree, int64_t revision) {
-  if (!authenticated()) {
-    if (mirror_->state() == State::kFromDisk) return true;
-    // The probe of a linearizable read was anonymous too.
-    if (!query_.serializable) mirror_->store.note_anonymous_access(probed_revision_);
-    permitted_.asked_ms = std::max(permitted_.asked_ms, mirror_->store.anonymous_ms());
-    permitted_.revision = std::max(permitted_.revision, mirror_->store.anonymous_revision());
-  }
-  // In an outage nobody can be asked, and a key's absence shows no value.
-  using Deletions = mirror::Store::Deletions;
-  const bool outage = query_.serializable && !member_answered_.value_or(reader_.member_answers());
-  return covers(permitted_, mirror_->store, tree, revision, query_.range(),
-                outage ? Deletions::kUnlessUnknown : Deletions::kRuledOut);
-}
-
-// The keys have changed since the permission was given. A member is asked once more. After that,
-// or in an outage, the client gets them as they were then, unless it may have seen them newer or
-// they are too old.
-void RangeHandler::answer_within_permission() {
-  const bool member_answers = member_answered_.value_or(reader_.member_answers());
-  if (query_.serializable && member_answers) {
-    if (asked_at_ == 0) return authorize();
-    needed_ = std::max(needed_, asked_at_);
-  } else if (query_.serializable) {
-    needed_ = std::max({needed_, reader_.highest_seen(), mirror_->store.shown_revision()});
-  }
-  if (permitted_.revision < std::max({needed_, query_.revision, int64_t{1}})) {
-    return forward({mirror::Action::kForward, Forwarded::kUnauthorized,
-                    /*revocable=*/query_.serializable && member_answers});
-  }
-  if (query_.serializable) {
-    const uint64_t now_ms = reader_.executor().now_ms();
-    const uint64_t max_stale_ms = reader_.mirrors().options().max_stale_ms;
-    permitted_age_ms_ = now_ms - std::min(now_ms, permitted_.asked_ms);
-    if (permitted_age_ms_ > max_age_ms_ ||
-        (max_stale_ms != 0 && permitted_age_ms_ > max_stale_ms)) {
-      return forward({mirror::Action::kForward, Forwarded::kStale, /*revocable=*/false,
-                      /*linearize=*/bounded_});
-    }
-  }
-  as_of_ = permitted_.revision;
-  answer();
-}
-
-void RangeHandler::hold() {
-  reader_.wait_for(*mirror_, needed_, *this);
-  if (!is_impatient() || patience_) return;
-  // Its feed may be at a slow member. A forwarded read takes about as long as the probe did.
-  patience_.emplace(reader_.executor(), [this] {
-    if (!waiting()) return;
-    reader_.cancel(*this);
-    concurrent_reads_.note_lost_time(waited_ms());
-    on_reached(Status(StatusCode::kDeadlineExceeded, "the mirror is behind"));
-  });
-  patience_->arm(waited_ms() + ConcurrentReads::kSpareMs);
-}
-
-void RangeHandler::on_authorized(const etcd::ResponseHeader& header) {
-  if (header.revision == 0) return forward(Forwarded::kUnauthorized);
-  Mirror* const mirror = reader_.find(query_.range());
-  if (mirror != nullptr && mirror->verified()) mirror->set_identity(header);  // for its term
-  if (mirror != nullptr && !authenticated())
-    mirror->store.note_anonymous_access(header.revision, asked_ms_);
-  permit({header.revision, grant().version, asked_ms_});
-  member_answered_ = true;
-  if (!query_.serializable) {
-    // It gets what a member would have read then. The permission may not cover later writes.
-    as_of_ = header.revision;
-    on_probed(header.revision);
-  }
-  proceed();
-}
-
-void RangeHandler::on_stale_permission() {
-  const Mirror* const mirror = reader_.find(query_.range());
-  // If the mirror was confirmed meanwhile, a member is there to decide.
-  if (mirror == nullptr || mirror->fresh_ms() > static_cast<int64_t>(started_us_ / 1000)) {
-    return forward(Forwarded::kUnauthorized);
-  }
-  permit(authorizer_.stale_permission(call_.metadata(), query_.range()).value_or(permitted_));
-  member_answered_ = false;
-  proceed();
-}
-
-bool RangeHandler::needs_contents() const {
-  return query_.serializable || probed() || (!is_impatient() && query_.revision <= 0);
-}
-
-void RangeHandler::on_reached(const Status& status) {
-  if (status.ok() && query_.serializable) {
-    needed_ = awaited_revision();
-  } else if (status.ok()) {
-    // After a new connection, a wait for a known revision becomes another probe.
-    if (!probed() || awaited_revision() != needed_) on_probed(awaited_revision());
-  } else {
-    wait_failed_ = true;
-    member_answered_.reset();
-  }
-  proceed();
-}
-
-// A read of the past needs no later event, but its header has the current revision.
-void RangeHandler::on_probed(int64_t revision) {
-  probed_revision_ = needed_ = revision;
-  if (query_.revision <= 0) return;
-  as_of_ = revision;
-  needed_ = std::min(query_.revision, revision);
-}
-
-void RangeHandler::on_proof(const ReadProofs::Outcome& outcome) {
-  if (outcome.kind == ReadProofs::Outcome::Kind::kProven) {
-    proven_ = outcome;
-    return answer_as_proven();
-  }
-  const bool refused = outcome.kind == ReadProofs::Outcome::Kind::kRefused;
-  forward(refused ? Forwarded::kUnauthorized : Forwarded::kStale);
-}
-
-void RangeHandler::answer_as_proven() {
-  mirror_ = reader_.find(query_.range());
-  if (mirror_ == nullptr) return forward(why_unmirrored());
-  if (must_await_turn(proven_.keys)) return;
-  reader_.count_read(*mirror_);
-  // The mirror may not be there yet, and the client's next read must not go back.
-  reader_.raise_floor(gateway::session_of(call_.peer()), proven_.revision);
-  send_answer(std::exchange(proven_.keys, {}), proven_.revision);
-}
-
-Forwarded RangeHandler::why_unmirrored() const {
-  if (query_.revision > 0) return Forwarded::kRevision;
-  if (!query_.serializable && !concurrent_) return Forwarded::kLinearizable;
-  return reader_.mirrors().demand.obstacle(query_.range()).value_or(Forwarded::kUnmirrored);
-}
-
-mirror::Demand::Use RangeHandler::use_of_a_mirror() const {
-  using Use = mirror::Demand::Use;
-  if (query_.revision != 0) return Use::kNone;
-  const bool partial = (query_.limit > 0 && !query_.range().point()) || query_.keys_only ||
-                       query_.count_only || query_.filtered();
-  if (!query_.serializable && !rpc::find(call_.metadata(), kMaxStaleness)) {
-    if (concurrent_) return Use::kConcurrentRead;
-    return partial || query_.range().point() ? Use::kLinearizableRead : Use::kLinearizableList;
-  }
-  return partial ? Use::kPartialRead : Use::kRead;
-}
-
-void RangeHandler::forward(const mirror::Decision& decision) {
-  const Forwarded reason = decision.reason;
-  if (counted_) reader_.metrics().forwarded[static_cast<size_t>(reason)].add();
-  const bool supported = reason != Forwarded::kUnsupported;
-  if (supported && counted_) use_ = use_of_a_mirror();
-  revocable_ = decision.revocable;
-  linearized_ = decision.linearize || (bounded_ && !query_.serializable);
-  const bool mirrored =
-      mirror_ != nullptr && reason != Forwarded::kRevision && reason != Forwarded::kLinearizable;
-  if (!linearized_) return ask_member(request_, /*bypass=*/!supported || mirrored);
-  // Of a field that occurs twice, the last value counts.
-  std::string request = request_;
-  codec::append_tag(request, etcd::fields::RangeRequest::kSerializable, codec::WireType::kVarint);
-  codec::append_varint(request, 0);
-  ask_member(request, mirrored);
-}
-
-bool RangeHandler::must_await_turn(const mirror::Tree& tree) {
-  if (paced_ || query_.range().point() || query_.count_only) return false;
-  paced_ = tree.count(query_.range()) > kFewKeys && !reader_.lists().begin(*this);
-  return paced_;
-}
-
-void RangeHandler::answer() {
-  const mirror::View& view = reader_.view(*mirror_);
-  if (must_await_turn(view.tree)) return;
-  const int64_t now = as_of_ != 0 ? as_of_ : view.revision;
-  const int64_t revision = query_.revision > 0 ? query_.revision : now;
-  if (revision > now) return forward(Forwarded::kRevision);
-  std::optional<mirror::Tree> older;
-  if (revision != view.revision) {
-    older = mirror_->store.at(revision);
-    if (!older) return forward(Forwarded::kRevision);
-  }
-  if (!may_show(older ? *older : view.tree, revision)) return answer_within_permission();
-  mirror_->store.note_shown(std::min(now, view.revision));
-  if (now > view.revision) reader_.raise_floor(gateway::session_of(call_.peer()), now);
-  if (!query_.serializable) mirror_->confirm(probed_revision_, started_us_ / 1000);
-  send_answer(older ? *older : view.tree, now);
-}
-
-void RangeHandler::send_answer(const mirror::Tree& tree, int64_t revision) {
-  ticket_.reset();
-  const mirror::Metrics& metrics = reader_.metrics();
-  if (started_us_ != 0) {
-    metrics.probe_seconds.observe(static_cast<double>(reader_.executor().now_us() - started_us_) /
-                                  1e6);
-  }
-  if (counted_) {
-    (started_us_ != 0 ? metrics.stale_wait : metrics.hit).add();
-    metrics.cache_hits.add();
-  }
-  const uint64_t age_ms = query_.serializable
-                              ? std::max(reader_.age_ms(*mirror_), permitted_age_ms_)
-                              : std::min(reader_.age_ms(*mirror_), waited_ms());
-  const bool old =
-      permitted_age_ms_ > kOldMs || (age_ms > kOldMs && !rested(reader_.executor().now_ms()));
-  rpc::Metadata initial;
-  if (bounded_ || old || mirror_->state() == State::kFromDisk) {
-    initial = {{"x-gatehouse-source", "mirror"},
-               {"x-gatehouse-age", std::to_string(age_ms) + "ms"}};
-  }
-  if (gateway::is_rest(call_.peer())) initial.emplace_back(etcd::kCacheHeader, "hit");
-  if (!initial.empty()) call_.send_initial_metadata(initial);
-  answer_from(tree, revision);
-}
-
-void RangeHandler::on_answer(const rpc::CallResult& result, std::string_view response) {
-  if (revocable_ && result.status.code() == StatusCode::kUnavailable) {
-    member_answered_ = false;
-    before_answer_.clear();
-    return proceed();
-  }
-  // The mirror would not have answered with less than the client has seen.
-  if (revocable_ && !linearized_ && result.status.ok() &&
-      etcd::header_revision(response) < needed_ && reader_.member_answers()) {
-    before_answer_.clear();
-    return forward(
-        {mirror::Action::kForward, Forwarded::kStale, /*revocable=*/true, /*linearize=*/true});
-  }
-  if (result.status.ok()) {
-    begin_member_response(response, response.size());
-    hand_on(response);
-  } else if (!before_answer_.empty()) {
-    call_.send_initial_metadata(before_answer_);
-  }
-  call_.finish(result.status, result.trailing);
-}
-
-void RangeHandler::on_relay(std::unique_ptr<MemberCall>&& call, std::string_view first_part) {
-  begin_member_response(first_part, call->size());
-  relayed_ = std::move(call);
-  relayed_->relay_to(call_);
-}
-
-void RangeHandler::on_shared(const Misses::SharedResponse& response) {
-  begin_member_response(*response.bytes, response.bytes->size());
-  stream({{}, std::make_unique<rpc::BufferSource>(response.bytes), response.memory},
-         response.trailing);
-}
-
-void RangeHandler::begin_member_response(std::string_view response, size_t size) {
-  if (bounded_) before_answer_.emplace_back("x-gatehouse-source", "member");
-  if (gateway::is_rest(call_.peer())) before_answer_.emplace_back(etcd::kCacheHeader, "miss");
-  if (!before_answer_.empty()) call_.send_initial_metadata(before_answer_);
-  const int64_t revision = etcd::header_revision(response);
-  reader_.raise_floor(gateway::session_of(call_.peer()), revision);
-  if (Mirror* const mirror = authenticated() ? nullptr : reader_.find(query_.range())) {
-    mirror->store.note_anonymous_access(revision);
-  }
-  ticket_.reset();
-  note_demand(size);
-  if (joined_) count_served(size);
-  if (mirror_ == nullptr || query_.serializable) return;
-  // After a restore, the client's next serializable read must not return the former data.
-  Mirror* const mirror = reader_.find(query_.range());  // it may have been replaced
-  if (mirror != nullptr) mirror->note_quorum(reader_.executor().now_ms());
 }
 
 }  // namespace gatehouse::proxy::api

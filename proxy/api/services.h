@@ -5,10 +5,8 @@
 #include <string>
 
 #include "common/rpc/server.h"
-#include "etcd/client/methods.h"
 #include "proxy/advertise/roster.h"
 #include "proxy/api/authorizer.h"
-#include "proxy/api/concurrent_reads.h"
 #include "proxy/api/kv.h"
 #include "proxy/api/lease.h"
 #include "proxy/api/misses.h"
@@ -34,21 +32,20 @@ struct Options {
 struct FromMirrors {
   FromMirrors(mirror::Mirrors& mirrors, upstream::Upstream& upstream,
               const mirror::Metrics& metrics, UpstreamLimits limits)
-      : reader(mirrors, upstream, metrics),
-        misses(upstream, client::kRange.path, limits),
-        authorizer(upstream, metrics, limits,
+      : questions(upstream, metrics.authorizations, metrics.probes),
+        reader(mirrors, upstream, questions, metrics),
+        misses(upstream, limits),
+        authorizer(upstream, questions,
                    mirrors.options().automatic ? &mirrors.demand.loans : nullptr),
-        proofs(reader, authorizer, upstream),
-        concurrent_reads(upstream),
         watch(reader, authorizer, upstream, limits) {}
 
-  ReadSources read_sources() { return {reader, misses, authorizer, proofs, concurrent_reads}; }
+  ReadSources read_sources() { return {reader, misses, authorizer, questions, sizes}; }
 
+  upstream::Questions questions;
   mirror::Reader reader;
   Misses misses;
   Authorizer authorizer;
-  ReadProofs proofs;
-  ConcurrentReads concurrent_reads;
+  GetSizes sizes;
   WatchService watch;
 };
 

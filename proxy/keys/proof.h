@@ -37,7 +37,6 @@ Finding judge(const Tree& keys, int64_t revision, const etcd::ProofQuery& query,
 // A whole mirror is checked in parts, so that no call keeps a member busy. Returns the end of the first
 // part of `range`, which is the range's own end if that part is the last.
 std::string part_end(const Tree& keys, const KeyRange& range);
-inline constexpr uint64_t kMaxPartSilenceMs = 10'000;
 
 // Up to which revision a store is complete: as a whole, and for some recently proven ranges.
 class Completeness {

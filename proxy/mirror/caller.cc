@@ -2,17 +2,11 @@
 
 #include <utility>
 
-#include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
 #include "etcd/usage/forwarded.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
-
-bool is_denial(const Status& status) {
-  return status.code() == StatusCode::kPermissionDenied ||
-         status.code() == StatusCode::kUnauthenticated || etcd::is_token_error(status.message());
-}
 
 void Caller::sign(rpc::CallOptions& options) const {
   options.metadata.insert(options.metadata.end(), credentials.begin(), credentials.end());

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "common/rpc/client.h"
+#include "proxy/keys/denial.h"
 
 namespace gatehouse::upstream {
 class Upstream;
@@ -22,8 +23,7 @@ namespace gatehouse::mirror {
 // A key that does not exist in practice, for requests that only need a revision.
 inline constexpr std::string_view kNobodysKey("\0", 1);
 
-// Whether a member refused a call because of its credentials or permissions.
-bool is_denial(const Status& status);
+using keys::is_denial;
 
 struct Caller {
   bool own = false;              // the proxy's account, if it has one

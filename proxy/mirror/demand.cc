@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/base/prefix.h"
-#include "proxy/mirror/read_check.h"
+#include "proxy/mirror/decision.h"
 
 namespace gatehouse::mirror {
 
@@ -19,8 +19,7 @@ bool is_extent(const KeyRange& range) {
 
 bool is_linearizable(Demand::Use use) {
   using Use = Demand::Use;
-  return use == Use::kLinearizableRead || use == Use::kLinearizableList ||
-         use == Use::kConcurrentRead;
+  return use == Use::kLinearizableRead || use == Use::kLinearizableList;
 }
 
 Extent extent_of(const KeyRange& range) {
@@ -33,7 +32,7 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
                   uint64_t now_ms) {
   if (range.empty() || range.key.size() > Census::kMaxKeyBytes) return;
   const bool linearizable = is_linearizable(use);
-  if (linearizable && use != Use::kConcurrentRead && bytes <= kWorthwhileBytes) return;
+  if (linearizable && bytes <= kWorthwhileBytes) return;
   if (!linearizable && only_linearizable_.load(std::memory_order_relaxed)) return;
   const bool watched = use == Use::kWatch;
   if (watched) {

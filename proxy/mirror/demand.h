@@ -38,7 +38,6 @@ class Demand {
     kNone,              // it is no reason for a mirror
     kLinearizableRead,  // needs a member anyway, so it counts only if it is large and frequent
     kLinearizableList,  // the same for several keys, without a limit or a filter
-    kConcurrentRead,    // linearizable too, but it could share a probe: counts if it is frequent
     kPartialRead,       // with a limit, or without the values
     kRead,
     kWatch,

@@ -11,7 +11,7 @@
 #include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/history.h"
-#include "proxy/mirror/shrink_poll.h"
+#include "proxy/keys/pacing.h"
 #include "proxy/upstream/account.h"
 
 namespace gatehouse::mirror {
@@ -74,7 +74,6 @@ void Feed::set(Supply supply) {
 // ---- the list
 
 void Feed::list() {
-  shrink_poll_.reset();
   std::optional<Caller> caller = mirror_.store.revision() == 0
                                      ? mirrors_.likely_lister(mirror_, executor_.now_ms())
                                      : mirrors_.lister(mirror_, executor_.now_ms());
@@ -83,8 +82,7 @@ void Feed::list() {
   listed_sources_ = {};
   ask_version();
   Listing::Owner& owner = *this;
-  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, /*revision=*/0,
-                   max_list_bytes_);
+  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, max_list_bytes_);
 }
 
 void Feed::ask_version() {
@@ -96,8 +94,7 @@ void Feed::ask_version() {
       [this](const rpc::CallResult& result, std::string_view response) {
         const std::unique_ptr<rpc::ClientCall> done = std::move(version_call_);
         if (result.status.ok()) on_status(response);
-        // Only releases before 3.7 with reliable progress reserve Status for root. Some of them
-        // lose events, as 3.6.0 does.
+        // Only releases before 3.7 with reliable progress reserve Status for root.
         if (etcd::errors::kPermissionDenied.matches(result.status) && mirror_.version() == 0) {
           mirror_.set_version(etcd::version_number("3.6.0"));
         }
@@ -148,6 +145,7 @@ void Feed::on_listed(Tree keys, int64_t revision, uint64_t asked_ms) {
   // Until the check below says who may read this.
   if (signed_in() || mirror_.borrowed()) mirror_.suspect();
   max_list_bytes_ = SIZE_MAX;
+  listed_ms_ = executor_.now_ms();
   proven_history_ = 0;
   const bool new_history = !mirror_.verified() || revision < mirror_.store.revision();
   mirror_.store.reset(std::move(keys), revision, new_history);
@@ -258,17 +256,15 @@ bool Feed::too_large(size_t bytes) {
   verifier_.reset();
   listing_.reset();
   copy_.reset();
-  // After a failed attempt, the ordinary changes of a fleet must not cause one list after another.
-  const bool eager = mirror_.condition().contents != Contents::kTooLarge;
+  // A list can fit although the mirror that is made of it does not.
+  if (listed() && executor_.now_ms() > listed_ms_ + relist_pause_ms_) relist_pause_ms_ = 0;
   if (mirror_.automatic()) max_list_bytes_ = std::max(max_list_bytes_, bytes);
   set({Contents::kTooLarge, Audience::kUnknown,
        mirror_.automatic() ? Supply::kRefused : Supply::kList});
   mirror_.store.reset(Tree(), 0);
   if (!mirror_.automatic()) {
-    pause_timer_.arm(kTooLargePauseMs);
-    shrink_poll_ = std::make_unique<ShrinkPoll>(
-        upstream_, mirror_.own_caller(), mirror_.range(), eager,
-        [this] { pause_timer_.arm(upstream_.entropy().next() % ShrinkPoll::kIntervalMs); });
+    relist_pause_ms_ = keys::next_relist_pause_ms(relist_pause_ms_, room);
+    pause_timer_.arm(keys::with_jitter(relist_pause_ms_, upstream_.entropy()));
   }
   mirrors_.demand.keeper.ring();
   return true;

@@ -51,8 +51,6 @@
 
 namespace gatehouse::mirror {
 
-class ShrinkPoll;
-
 class Feed final : private rpc::ClientHandler,
                    private Listing::Owner,
                    private RevisionCheck::Listener,
@@ -64,7 +62,6 @@ class Feed final : private rpc::ClientHandler,
   static constexpr uint64_t kCheckMs = 1000;
   static constexpr uint64_t kRestingCheckMs = 10'000;
   static constexpr uint32_t kAnonymousEvery = 10;  // checks, whether authentication is off again
-  static constexpr uint64_t kTooLargePauseMs = 300'000;
   // As long as readers wait a progress request goes out at once, the next when the one before was
   // answered with news, or this long after it.
   static constexpr uint64_t kProgressMs = 20;
@@ -189,7 +186,8 @@ class Feed final : private rpc::ClientHandler,
 
   size_t max_list_bytes_;
   std::optional<Listing> listing_;           // in progress
-  std::unique_ptr<ShrinkPoll> shrink_poll_;  // while a configured mirror is too large
+  uint64_t listed_ms_ = 0;
+  uint64_t relist_pause_ms_ = 0;  // the last one of a configured mirror that was too large
   Sources listed_sources_;
   uint64_t listing_doubts_ = 0;         // Mirror::doubts() when the listing began
   std::unique_ptr<Verifier> verifier_;  // from a list until the next one is due

@@ -78,7 +78,6 @@ void Feed::on_lost_event() {
             {"prefix", mirror_.log_name()}, {"mirror-revision", mirror_.store.revision()},
             {"delay", std::chrono::milliseconds(delay_ms)});
   metrics_.lost_events.add();
-  mirrors_.distrust_watches();
   end_watch();
   verifier_.reset();
   if (mirror_.automatic()) {

@@ -9,8 +9,8 @@
 namespace gatehouse::mirror {
 
 Listing::Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Owner& owner,
-                 int64_t revision, size_t max_bytes)
-    : pager_(range, revision),
+                 size_t max_bytes)
+    : pager_(range, /*revision=*/0),
       upstream_(upstream),
       caller_(std::move(caller)),
       owner_(owner),

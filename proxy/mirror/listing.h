@@ -40,10 +40,10 @@ class Listing final {
     ~Owner() = default;
   };
 
-  // The upstream and the owner outlive it. `revision` 0 is the newest. With `max_bytes`, it starts
+  // The upstream and the owner outlive it. With `max_bytes`, it starts
   // small, and a page that would exceed them is not read but reported with an empty header.
   Listing(KeyRange range, upstream::Upstream& upstream, Caller caller, Owner& owner,
-          int64_t revision = 0, size_t max_bytes = SIZE_MAX);
+          size_t max_bytes = SIZE_MAX);
 
   const Caller& caller() const { return caller_; }
   // All pages came over connections up to this one, so that they are of one history.

@@ -14,8 +14,8 @@ struct Metrics {
       : answered(registry.counter_family(
             "gatehouse_proxy_cache_requests_total",
             "Range requests by result: hit (served by a mirror), stale_wait (served after the "
-            "mirror caught up), miss (sent to a member), joined (shared an identical request's "
-            "response), bypass (not eligible for a mirror).",
+            "mirror caught up), miss (sent to a member), joined (shared a call with other "
+            "requests), bypass (not eligible for a mirror).",
             {"result"})),
         hit(answered.with({"hit"})),
         stale_wait(answered.with({"stale_wait"})),
@@ -25,16 +25,16 @@ struct Metrics {
         served_bytes(
             registry.counter("gatehouse_proxy_cache_served_bytes_total",
                              "Bytes of the responses and events that clients received from "
-                             "a mirror or from an identical request.")),
-        probes(registry.counter(
-            "gatehouse_proxy_revision_probes_total",
-            "Revision probes and proofs sent to members, one per batch of linearizable reads.")),
+                             "a mirror or from a shared call.")),
+        probes(registry.counter("gatehouse_proxy_revision_probes_total",
+                                "Calls to members for shared gets, proofs and revision probes.")),
         proofs(registry.counter("gatehouse_proxy_cache_proofs_total",
-                                "Proofs of a whole mirror, which are made after its watch has "
-                                "caught up, and every few minutes.")),
-        lost_events(registry.counter("gatehouse_proxy_cache_lost_events_total",
-                                     "Times a mirror was found to be wrong because its watch had "
-                                     "lost an event.")),
+                                "Proofs that mirrors made of themselves: periodically, after a "
+                                "watch caught up, or after a read's proof was inconclusive.")),
+        lost_events(registry.counter(
+            "gatehouse_proxy_cache_lost_events_total",
+            "Times a mirror or a template's copy was found to be wrong because its watch had "
+            "lost an event.")),
         authorizations(registry.counter("gatehouse_proxy_authorizations_total",
                                         "Permission checks sent to members, one per batch of "
                                         "mirrored reads with the same token.")),

@@ -75,6 +75,22 @@ void Mirror::contradict(const View& view) {
   wake_feed();
 }
 
+void Mirror::want_proof(const KeyRange& range) {
+  const MutexLock lock(mutex_);
+  if (!wants_proof_.exchange(true)) wanted_proof_.emplace(range);
+}
+
+std::optional<Mirror::Range> Mirror::wanted_proof() {
+  const MutexLock lock(mutex_);
+  return wanted_proof_;
+}
+
+void Mirror::drop_wanted_proof() {
+  const MutexLock lock(mutex_);
+  wanted_proof_.reset();
+  wants_proof_.store(false);
+}
+
 void Mirror::note_quorum(uint64_t now_ms) {
   if (!verified()) raise(disputed_until_ms_, now_ms + kDeliveryMs);
 }

@@ -45,6 +45,16 @@ class Mirror {
   // The old values that an automatic mirror keeps beyond those that its watchers still need.
   static constexpr size_t kAutomaticWindowBytes = size_t{1} << 20;
 
+  // A KeyRange that owns its keys.
+  struct Range {
+    Range() = default;
+    explicit Range(const KeyRange& range) : key(range.key), end(range.end) {}
+    KeyRange view() const { return {key, end}; }
+
+    std::string key;
+    std::string end;
+  };
+
   explicit Mirror(Extent extent, Origin origin = Origin::kConfigured);
 
   const Extent& extent() const { return extent_; }
@@ -139,11 +149,10 @@ class Mirror {
   bool can_reach() const { return whole() || (progress_trusted() && progress_answered()); }
   // Its periodic proof (prover.h) is long overdue, for example for lack of credentials.
   bool overdue(uint64_t now_ms) const { return now_ms > proof_due_ms_.load() + kProofGraceMs; }
-  // A reader's proof of a range has been inconclusive, as others would be until the whole mirror is
-  // proven at this revision or a later one. 0: no such proof is wanted.
-  void want_proof(int64_t revision) { wanted_proof_.store(revision, std::memory_order_relaxed); }
-  int64_t wanted_proof() const { return wanted_proof_.load(std::memory_order_relaxed); }
-  bool wants_proof() const { return wanted_proof() != 0; }
+  // A reader's proof of this range has been inconclusive, as others would be until the prover has
+  // compared it. It has no effect while another is wanted.
+  void want_proof(const KeyRange& range);
+  bool wants_proof() const { return wants_proof_.load(std::memory_order_relaxed); }
   // A reader's proof has shown that this view is wrong.
   void contradict(const View& view);
   bool contradicted() const { return contradicted_load_.load() == store.load(); }
@@ -215,6 +224,8 @@ class Mirror {
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void set_progress_answered(bool answered) { progress_answered_.store(answered); }
   void set_relayed(bool relayed) { relayed_.store(relayed); }
+  std::optional<Range> wanted_proof();
+  void drop_wanted_proof();
   void set_proof_due(uint64_t ms) { proof_due_ms_.store(ms); }
   void tick() { ticks_.fetch_add(1, std::memory_order_relaxed); }
   void count_leaderless_refusal() { ++leaderless_refusals_; }
@@ -251,7 +262,7 @@ class Mirror {
   std::atomic<int64_t> version_{0};
   std::atomic<bool> progress_answered_{false};
   std::atomic<bool> relayed_{false};
-  std::atomic<int64_t> wanted_proof_{0};
+  std::atomic<bool> wants_proof_{false};
   std::atomic<uint64_t> proof_due_ms_{0};
   std::atomic<uint64_t> contradicted_load_{UINT64_MAX};
   std::atomic<uint64_t> ticks_{0};
@@ -279,6 +290,7 @@ class Mirror {
 
   Mutex mutex_;
   std::shared_ptr<Wake> feed_ GUARDED_BY(mutex_);
+  std::optional<Range> wanted_proof_ GUARDED_BY(mutex_);
 };
 
 // The mirrors that there are at one moment. Immutable.
@@ -364,14 +376,6 @@ class Mirrors {
   // The lister, or else a reader of some of the keys, who may be allowed all of them.
   std::optional<Caller> likely_lister(const Mirror& mirror, uint64_t now_ms) const;
 
-  // A watch has lost an event, so no other watch of this cluster is relied on either.
-  void distrust_watches() { watches_distrusted_.store(true); }
-  // Whether linearizable reads may rely on the mirror's watch between its proofs.
-  bool trusts_watch(const Mirror& mirror, uint64_t now_ms) const {
-    return !watches_distrusted_.load(std::memory_order_relaxed) && mirror.can_reach() &&
-           etcd::has_complete_watches(mirror.version()) && !mirror.overdue(now_ms);
-  }
-
   size_t bytes() const;
   bool is_internal(const Mirror& mirror) const {
     return !mirror.automatic() && !mirror.whole() && mirror.prefix() == options_.internal_prefix;
@@ -395,7 +399,6 @@ class Mirrors {
   mutable Mutex mutex_;
   std::shared_ptr<const MirrorList> list_ GUARDED_BY(mutex_);
   std::atomic<const MirrorList*> current_{nullptr};
-  std::atomic<bool> watches_distrusted_{false};
 };
 
 }  // namespace gatehouse::mirror

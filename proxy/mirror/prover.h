@@ -1,32 +1,29 @@
-// Prover: finds out whether a mirror's watch has lost an event, by proving the whole mirror against the
-// cluster (proof.h). It does so soon after the watch has had to catch up, which is when etcd has lost
-// events, when a reader's proof has been inconclusive, and every few minutes unless the cluster's
-// revision has stood still.
-//
-// A proof may have to wait for the watch (full_proof.h). Without progress notifications, the store may
-// never reach its revision. A difference then counts once the watch has stayed silent for kSilenceMs.
+// Prover: finds out whether a mirror's watch has lost an event, by comparing the mirror with what has
+// changed in the cluster (keys/comparison.h). It does so soon after the watch has had to catch up,
+// which is when etcd has lost events, and periodically (keys/pacing.h) unless the cluster's revision
+// has stood still. After a reader's proof has been inconclusive, it compares that range.
 //
 // Thread: the upstream's loop.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "common/base/unique_function.h"
+#include "proxy/keys/comparison.h"
 #include "proxy/mirror/feed_context.h"
-#include "proxy/mirror/full_proof.h"
 #include "proxy/mirror/mirror.h"
 
 namespace gatehouse::mirror {
 
-class Prover {
+// Calls for a comparison of the mirror, which count toward its cost. `max_connection` is that of
+// upstream::CallKind. The mirror and the upstream outlive them.
+keys::Comparison::Read reads_for(Mirror& mirror, upstream::Upstream& upstream, Caller caller,
+                                 uint64_t max_connection);
+
+class Prover final : private keys::Comparison::Owner {
  public:
-  // With the silence and a reload, a mirror is right again within five minutes.
-  static constexpr uint64_t kMinPeriodMs = 150'000;
-  static constexpr uint64_t kMaxPeriodMs = 240'000;
-  static constexpr uint64_t kSilenceMs = 20'000;
-  // A proxy that was suspended meanwhile has not heard that silence.
-  static constexpr uint32_t kSilentChecks = 3;
   static constexpr uint64_t kRetryMs = 10'000;
 
   // For a mirror that has just been listed. Both outlive it. `on_lost_event` may destroy it.
@@ -35,7 +32,7 @@ class Prover {
   // A member that is at this revision has accepted the watch.
   void on_watch_created(int64_t revision);
   // The watch has received something.
-  void on_watch_active() { silent_checks_ = 0; }
+  void on_watch_active();
   // The store has published it.
   void on_published();
   // The feed's check has just found the cluster at this revision. Connections up to `max_connection` lead to
@@ -45,9 +42,12 @@ class Prover {
  private:
   uint64_t now_ms() const { return context_.upstream.executor().now_ms(); }
   void rest();
-  void await_watch();
-  void report();
-  void on_outcome(FullProof::Outcome outcome);
+  void compare(uint64_t max_connection);
+
+  // keys::Comparison::Owner
+  void on_compared(keys::Comparison::Outcome outcome) override;
+  std::optional<keys::Version> version_up_to(int64_t revision) override;
+  void want(int64_t revision) override { mirror_.want(revision); }
 
   Mirror& mirror_;
   FeedContext& context_;
@@ -55,11 +55,14 @@ class Prover {
   int64_t proven_revision_;
   // The store's revision at that proof. A late event can still spoil a store that was behind.
   int64_t proven_store_revision_;
-  uint64_t attempt_ms_ = 0;  // the earliest time for the next proof
-  uint64_t proven_ms_ = 0;   // when the last proof ended
-  uint32_t silent_checks_ = 0;
-  uint64_t silent_since_ms_ = 0;
-  std::optional<FullProof> proof_;
+  uint64_t due_ms_ = 0;     // of the next proof of the whole mirror
+  uint64_t proven_ms_ = 0;  // when the last proof ended
+
+  // The proof in progress.
+  std::optional<keys::Comparison> comparison_;
+  std::shared_ptr<const View> view_;
+  Mirror::Range range_;
+  bool wanted_ = false;  // a reader had asked for it when it began
 };
 
 }  // namespace gatehouse::mirror

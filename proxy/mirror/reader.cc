@@ -4,9 +4,7 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "etcd/client/methods.h"
 #include "etcd/response_header.h"
-#include "proxy/mirror/history_check.h"
 #include "proxy/mirror/revision_question.h"
 
 namespace gatehouse::mirror {
@@ -22,14 +20,15 @@ Status too_slow() { return Status(StatusCode::kDeadlineExceeded, "the mirror is 
 
 }  // namespace
 
-Reader::Reader(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& metrics)
+Reader::Reader(Mirrors& mirrors, upstream::Upstream& upstream, upstream::Questions& questions,
+               const Metrics& metrics)
     : mirrors_(mirrors),
       upstream_(upstream),
+      questions_(questions),
       executor_(upstream.executor()),
       metrics_(metrics),
       wake_(std::make_shared<Wake>(executor_, [this] { on_changed(); })),
       lists_(executor_),
-      gathering_(executor_, [this] { executor_.at_turn_end(*this); }),
       patience_(executor_, [this] { look_at_times(); }) {
   mirrors_.listeners.add(wake_);
   list_ = std::make_shared<const MirrorList>();
@@ -46,8 +45,7 @@ Reader::~Reader() {
   mirrors_.listeners.remove(wake_);
   for (const auto& mirror : *list_) mirror->listeners.remove(wake_);
   wake_->close();
-  CHECK(next_probe_.empty() && reaching_.empty() && ready_.empty());
-  for (const Probe& probe : probes_) CHECK(probe.waiters.empty());
+  CHECK(probing_.empty() && reaching_.empty() && ready_.empty());
 }
 
 Reader::Cached& Reader::cached(Mirror& mirror) {
@@ -62,7 +60,6 @@ const View& Reader::view(Mirror& mirror) {
   Cached& entry = cached(mirror);
   if (!entry.view || entry.view->revision != mirror.store.revision())
     entry.view = mirror.store.view();
-  ++entry.reads;
   return *entry.view;
 }
 
@@ -86,10 +83,8 @@ void Reader::wait_current(Mirror& mirror, Waiter& waiter, int64_t history) {
   waiter.mirror_ = &mirror;
   waiter.revision_ = 0;
   waiter.history_ = history;
-  put(waiter, next_probe_);
-  if (history == 0 || waiter.needs_contents()) mirror.expect_probe(waiter.since_ms_);
-  // At the end of the turn, for all reads that arrived in it.
-  executor_.at_turn_end(*this);
+  if (history == 0 || waiter.needs_contents()) mirror.expect_probe(executor_.now_ms());
+  probe(waiter, /*alone=*/history != 0);
 }
 
 bool Reader::has_reached(const Waiter& waiter) {
@@ -116,16 +111,8 @@ void Reader::cancel(Waiter& waiter) {
   if (!waiter.waiting()) return;
   waiter.list_->erase(waiter.place_);
   waiter.list_ = nullptr;
-}
-
-void Reader::on_turn_end() {
-  if (!next_probe_.empty() && probes_.empty()) {
-    company_.is_complete(next_probe_.size()) ? start_probe() : gathering_.arm(0);
-  } else if (!next_probe_.empty() && probes_.size() < kMaxProbes) {
-    const uint64_t waited_ms = executor_.now_ms() - probes_.back().asked_ms;
-    waited_ms >= kOverlapMs ? start_probe() : gathering_.arm(kOverlapMs - waited_ms);
-  }
-  forget_views();
+  questions_.cancel(waiter);
+  if (settler_ == &waiter) settler_ = nullptr;
 }
 
 // One that is kept keeps what has been replaced since.
@@ -138,118 +125,61 @@ void Reader::forget_views() {
 }
 
 // The probe for an anonymous client is anonymous too, so that it fails once authentication is on.
-std::optional<Caller> Reader::prober(const Probe& probe) const {
-  const Mirror* chosen = nullptr;
-  for (const Waiter* waiter : probe.waiters) {
-    const State state = waiter->mirror_->state();
-    if (state == State::kDenied && waiter->for_progress()) continue;  // its watchers continue
-    if (state != State::kGuarded) return Caller();
-    if (chosen == nullptr || chosen->borrowed()) chosen = waiter->mirror_;
+std::optional<Caller> Reader::prober(const Waiter& waiter) const {
+  const State state = waiter.mirror_->state();
+  if (state == State::kDenied && waiter.for_progress())
+    return std::nullopt;  // its watchers continue
+  return state == State::kGuarded ? mirrors_.prober(*waiter.mirror_, executor_.now_ms()) : Caller();
+}
+
+void Reader::probe(Waiter& waiter, bool alone) {
+  using Kind = upstream::Question::Kind;
+  put(waiter, probing_);
+  waiter.reader_ = this;
+  const std::optional<Caller> caller = prober(waiter);
+  waiter.signed_ = caller.has_value();
+  waiter.refused_ = caller ? caller->refused : nullptr;
+  // An empty transaction needs no user, but is only serializable.
+  if (!caller) {
+    return questions_.ask({}, {.kind = Kind::kRevision, .serializable = true, .alone = true},
+                          waiter);
   }
-  return chosen != nullptr ? mirrors_.prober(*chosen, executor_.now_ms()) : std::nullopt;
-}
-
-void Reader::start_probe() {
-  metrics_.probes.add();
-  Probe& probe = probes_.emplace_back();
-  probe.settles = std::ranges::none_of(probes_, &Probe::settles);
-  if (probe.settles) highest_seen_.mark();
-  probe.connection = upstream_.last_connection();
-  gathering_.cancel();
-  for (Waiter* waiter : next_probe_) waiter->list_ = &probe.waiters;
-  probe.waiters.splice(probe.waiters.end(), next_probe_);
-  rpc::CallOptions options;
-  probe.asked_ms = executor_.now_ms();
-  options.deadline_ms = probe.asked_ms + kPatienceMs;
-  const std::optional<Caller> caller = prober(probe);
-  if (!caller) return probe_without_credentials(probe, options);
-  // The oldest that anybody wants to read: what the members show of that one they show of all.
-  int64_t history = 0;
-  for (const Waiter* waiter : probe.waiters) {
-    if (waiter->history_ != 0 && (history == 0 || waiter->history_ < history)) {
-      history = waiter->history_;
-    }
+  if (settler_ == nullptr) {
+    settler_ = &waiter;
+    settler_connection_ = upstream_.last_connection();
+    highest_seen_.mark();
   }
-  probe.call = caller->call(upstream_, client::kRange.path, std::move(options),
-                            revision_request(caller->key, history),
-                            [this, &probe, replaceable = caller->refused != nullptr](
-                                const rpc::CallResult& result, std::string_view response) {
-                              if (replaceable && is_denial(result.status)) {
-                                for (Waiter* waiter : probe.waiters) waiter->list_ = &next_probe_;
-                                next_probe_.splice(next_probe_.begin(), probe.waiters);
-                              } else {
-                                on_probed(probe, result, response);
-                              }
-                              end_probe(probe);
-                            });
+  const std::string request = revision_request(caller->key, waiter.history_);
+  questions_.ask(caller->credentials,
+                 {.kind = Kind::kRevision, .request = request, .own = caller->own, .alone = alone},
+                 waiter);
 }
 
-void Reader::end_probe(const Probe& probe) {
-  CHECK(probe.waiters.empty());
-  executor_.at_turn_end(*this);  // for the next probe, and to release the views
-  probes_.remove_if([&probe](const Probe& each) { return &each == &probe; });
-}
-
-// An empty transaction needs no user, but is only serializable.
-void Reader::probe_without_credentials(Probe& probe, const rpc::CallOptions& options) {
-  probe.call =
-      Caller().call(upstream_, client::kTxn.path, options, "",
-                    [this, &probe](const rpc::CallResult& result, std::string_view response) {
-                      std::list<Waiter*> failed;
-                      for (auto it = probe.waiters.begin(); it != probe.waiters.end();) {
-                        Waiter& waiter = **it++;
-                        if (result.status.ok() && waiter.for_progress()) continue;
-                        cancel(waiter);
-                        put(waiter, failed);
-                      }
-                      finish(failed, unavailable("there are no credentials for a revision probe"));
-                      await_revision(probe, etcd::header_revision(response));
-                      end_probe(probe);
-                    });
-}
-
-void Reader::on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response) {
-  const Status status = result.status;
-  if (status.code() == StatusCode::kOutOfRange) return without_history(probe, status);
+void Reader::on_probed(Waiter& waiter, const upstream::Answer& answer) {
+  const Status& status = answer.status;
+  const bool settles = settler_ == &waiter;
+  cancel(waiter);
+  if (!waiter.signed_ && !(status.ok() && waiter.for_progress())) {
+    return waiter.on_reached(unavailable("there are no credentials for a revision probe"));
+  }
+  if (is_denial(status) && (answer.shared || waiter.refused_)) {
+    if (!answer.shared) waiter.refused_->store(true);  // the next probe has other credentials
+    return probe(waiter, /*alone=*/true);
+  }
   if (!status.ok()) {
-    if (status.code() == StatusCode::kInvalidArgument ||
-        status.code() == StatusCode::kPermissionDenied) {
-      mirrors_.suspect();
+    if (is_denial(status)) mirrors_.suspect();
+    return waiter.on_reached(status);
+  }
+  if (settles) settle_floors(answer.header.revision);
+  if (waiter.signed_) {
+    for (const auto& mirror : *list_) {
+      mirror->note_quorum(executor_.now_ms());
+      mirror->confirm(answer.header.revision, answer.asked_ms);
+      if (mirror->verified()) mirror->set_identity(answer.header);  // an election causes no event
     }
-    return finish(probe.waiters, status);
   }
-  const etcd::ResponseHeader header = header_of(response);
-  company_.on_answer(probe.waiters.size() + next_probe_.size());
-  if (probe.settles) settle_floors(probe, header.revision);
-  for (const auto& mirror : *list_) {
-    mirror->note_quorum(executor_.now_ms());
-    mirror->confirm(header.revision, probe.asked_ms);
-    if (mirror->verified()) mirror->set_identity(header);  // an election causes no event
-  }
-  await_revision(probe, header.revision);
-}
-
-void Reader::await_revision(Probe& probe, int64_t revision) {
-  while (!probe.waiters.empty()) {
-    Waiter& waiter = *probe.waiters.front();
-    cancel(waiter);
-    waiter.revision_ = revision;
-    has_reached(waiter) ? put(waiter, ready_) : reach(waiter);
-  }
-  finish(ready_, Status());
-}
-
-// Those who want no history wait for another probe.
-void Reader::without_history(Probe& probe, const Status& why) {
-  std::list<Waiter*> told;
-  while (!probe.waiters.empty()) {
-    Waiter& waiter = *probe.waiters.front();
-    const uint64_t since_ms = waiter.since_ms_;
-    cancel(waiter);
-    put(waiter, waiter.history_ != 0 ? told : next_probe_);
-    waiter.since_ms_ = since_ms;
-  }
-  finish(told, why);
+  waiter.revision_ = answer.header.revision;
+  has_reached(waiter) ? waiter.on_reached(Status()) : reach(waiter);
 }
 
 void Reader::reach(Waiter& waiter) {
@@ -301,9 +231,7 @@ void Reader::follow_list() {
 // Of mirrors that have gone.
 void Reader::dismiss_waiters() {
   std::list<Waiter*> lost;
-  std::vector<std::list<Waiter*>*> all{&next_probe_, &reaching_, &ready_};
-  for (Probe& probe : probes_) all.push_back(&probe.waiters);
-  for (std::list<Waiter*>* waiters : all) {
+  for (std::list<Waiter*>* waiters : {&probing_, &reaching_, &ready_}) {
     for (auto it = waiters->begin(); it != waiters->end();) {
       Waiter& waiter = **it++;
       if (list_->has(*waiter.mirror_)) continue;
@@ -375,8 +303,8 @@ int64_t Reader::floor_of(const std::string& peer) const {
   return found == floors_.end() ? common_floor_ : std::max(common_floor_, found->second);
 }
 
-void Reader::settle_floors(const Probe& probe, int64_t cluster_revision) {
-  settled_connection_ = std::max(settled_connection_, probe.connection);
+void Reader::settle_floors(int64_t cluster_revision) {
+  settled_connection_ = std::max(settled_connection_, settler_connection_);
   if (!highest_seen_.settle(cluster_revision)) return;
   const int64_t limit = highest_seen_.get();
   for (auto& [peer, floor] : floors_) floor = std::min(floor, limit);

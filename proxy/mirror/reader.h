@@ -4,14 +4,13 @@
 // A mirror that the loop knows of lives until it has told its listener and all who wait for it that
 // it has gone.
 //
-// A linearizable read waits for a probe - one read of a member's revision, begun after the read
-// arrived and shared by all that wait by then - and then for its mirror to have that revision.
-// Reads that arrive meanwhile share the next probe, which starts when the last one has ended or is
-// kOverlapMs old; see also company.h.
+// A new watcher or a progress request first waits for a *probe*, which asks a member for its revision
+// (upstream/questions.h). Linearizable reads never wait for a mirror in this way.
 //
 // Thread: the upstream's loop.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <list>
 #include <memory>
@@ -25,21 +24,19 @@
 #include "common/env/executor.h"
 #include "common/env/paced_work.h"
 #include "common/rpc/client.h"
-#include "proxy/mirror/company.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
+#include "proxy/upstream/questions.h"
 #include "proxy/upstream/upstream.h"
 
 namespace gatehouse::mirror {
 
 class Reader final : private env::TurnEndHook {
  public:
-  // For a probe, and again for the mirror to get to what it found.
+  // For a mirror to get to a revision.
   static constexpr uint64_t kPatienceMs = 3000;
-  static constexpr uint64_t kOverlapMs = 2;
-  static constexpr size_t kMaxProbes = 64;  // in flight
 
-  class Waiter {
+  class Waiter : private upstream::Questions::Waiter {
    public:
     // From a later turn, once. OK: the mirror has what was waited for. Otherwise a member is to be
     // asked, and the mirror may be gone after this call. The waiter may be destroyed here, and may
@@ -55,10 +52,17 @@ class Reader final : private env::TurnEndHook {
     int64_t awaited_revision() const { return revision_; }
 
    protected:
-    virtual ~Waiter() = default;
+    ~Waiter() override = default;
 
    private:
     friend class Reader;
+
+    void on_answered(const upstream::Answer& answer) final { reader_->on_probed(*this, answer); }
+
+    Reader* reader_ = nullptr;
+    // Of its probe: whether it had credentials, and where to report that they were refused.
+    bool signed_ = false;
+    std::shared_ptr<std::atomic<bool>> refused_;
     Mirror* mirror_ = nullptr;
     int64_t revision_ = 0;  // 0: not known before the probe
     int64_t history_ = 0;   // that the members must still show; 0: none
@@ -77,7 +81,8 @@ class Reader final : private env::TurnEndHook {
   };
 
   // All outlive it.
-  Reader(Mirrors& mirrors, upstream::Upstream& upstream, const Metrics& metrics);
+  Reader(Mirrors& mirrors, upstream::Upstream& upstream, upstream::Questions& questions,
+         const Metrics& metrics);
   ~Reader() override;  // nobody waits
 
   Mirrors& mirrors() { return mirrors_; }
@@ -95,11 +100,11 @@ class Reader final : private env::TurnEndHook {
   // To answer a read by: the newest there is. Valid until the end of the turn or the next call for
   // this mirror.
   const View& view(Mirror& mirror);
-  // Instead of view(), for a read that is answered from a proof.
   void count_read(Mirror& mirror) { ++cached(mirror).reads; }
-  // A response of this size was made after either.
+  // It has served a response of this size.
   void count_saved(Mirror& mirror, size_t bytes);
   bool member_answers() const { return upstream_.usable(); }
+  uint64_t round_trip_ms() const { return upstream_.round_trip_ms(); }
   // For how long the mirror may have missed something.
   uint64_t age_ms(const Mirror& mirror) const;
 
@@ -120,14 +125,6 @@ class Reader final : private env::TurnEndHook {
   int64_t highest_seen() const { return highest_seen_.get(); }
 
  private:
-  struct Probe {
-    std::list<Waiter*> waiters;
-    std::unique_ptr<rpc::ClientCall> call;
-    uint64_t asked_ms = 0;
-    uint64_t connection = 0;  // Upstream::last_connection() at that time
-    bool settles = false;     // highest_seen_ was marked for it
-  };
-
   struct Cached {
     Mirror* mirror;
     std::shared_ptr<const View> view;  // null until it is asked for
@@ -136,17 +133,13 @@ class Reader final : private env::TurnEndHook {
   };
 
   Cached& cached(Mirror& mirror);
-  void on_turn_end() override;
+  void on_turn_end() override { forget_views(); }
   void put(Waiter& waiter, std::list<Waiter*>& list);
   static bool has_reached(const Waiter& waiter);
   static bool is_hopeless(const Waiter& waiter);
-  std::optional<Caller> prober(const Probe& probe) const;
-  void start_probe();
-  void probe_without_credentials(Probe& probe, const rpc::CallOptions& options);
-  void end_probe(const Probe& probe);
-  void on_probed(Probe& probe, const rpc::CallResult& result, std::string_view response);
-  void await_revision(Probe& probe, int64_t revision);
-  void without_history(Probe& probe, const Status& why);
+  std::optional<Caller> prober(const Waiter& waiter) const;
+  void probe(Waiter& waiter, bool alone);
+  void on_probed(Waiter& waiter, const upstream::Answer& answer);
   void reach(Waiter& waiter);
   void on_changed();
   void follow_list();
@@ -155,10 +148,11 @@ class Reader final : private env::TurnEndHook {
   void finish(std::list<Waiter*>& waiters, const Status& status);
   void look_at_times();
   void drop_old_floors();
-  void settle_floors(const Probe& probe, int64_t cluster_revision);
+  void settle_floors(int64_t cluster_revision);
 
   Mirrors& mirrors_;
   upstream::Upstream& upstream_;
+  upstream::Questions& questions_;
   env::Executor& executor_;
   const Metrics& metrics_;
   Listener* listener_ = nullptr;
@@ -169,12 +163,9 @@ class Reader final : private env::TurnEndHook {
   std::shared_ptr<const MirrorList> list_;
   std::vector<Cached> views_;  // taken in this turn
 
-  std::list<Waiter*> next_probe_;
-  std::list<Probe> probes_;  // in flight, oldest first
+  std::list<Waiter*> probing_;
   std::list<Waiter*> reaching_;
   std::list<Waiter*> ready_;
-  Company company_;
-  env::Timer gathering_;  // until the next probe may start
   env::Timer patience_;
 
   std::unordered_map<std::string, int64_t> floors_;
@@ -185,6 +176,9 @@ class Reader final : private env::TurnEndHook {
   // Upstream::last_connection() as of the last probe that settled the floors. After a newer
   // connection they may be revisions of a lost history, which no mirror would reach.
   uint64_t settled_connection_ = 0;
+  // The waiter whose probe will settle them, for which `highest_seen_` has been marked.
+  const Waiter* settler_ = nullptr;
+  uint64_t settler_connection_ = 0;
 };
 
 }  // namespace gatehouse::mirror

@@ -3,24 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "etcd/history.h"
-#include "proxy/mirror/revision_question.h"
 
 namespace gatehouse::mirror {
-
-namespace {
-
-bool same_pairs(const Tree& ours, const Tree& theirs, const KeyRange& range) {
-  bool same = ours.size() == theirs.size();
-  ours.visit(range, [&](const Entry& entry) {
-    const Entry* const other = theirs.find(entry.key());
-    same = same && other != nullptr && other->record() == entry.record();
-    return same;
-  });
-  return same;
-}
-
-}  // namespace
 
 uint64_t reload_delay_ms(env::Entropy& entropy, const Store& store) {
   return entropy.next() % std::min<uint64_t>(1000 + store.tree_bytes() / 1024, 15'000);
@@ -36,13 +22,13 @@ Verifier::Verifier(Mirror& mirror, FeedContext& context, Owner& owner, uint64_t 
       connection_(connection),
       sources_(std::move(sources)),
       retry_timer_(upstream_.executor(), [this] { verify(); }),
-      compare_timer_(upstream_.executor(), [this] { compare(); }),
+      compare_timer_(upstream_.executor(), [this] { compare_values(); }),
       source_timer_(upstream_.executor(), [this] { check_sources(); }) {
   source_timer_.arm(0);
 }
 
 void Verifier::verify() {
-  if (mirror_.verified() || check_ || awaited_ != Awaited::kNothing || digest_check_ || listing_ ||
+  if (mirror_.verified() || check_ || awaited_ != Awaited::kNothing || comparison_ ||
       compare_timer_.armed())
     return;
   std::optional<Caller> caller = context_.mirrors.prober(mirror_, upstream_.executor().now_ms());
@@ -113,22 +99,14 @@ void Verifier::on_sources(const Status& status, std::string_view response) {
 void Verifier::check_digest() {
   std::optional<Caller> caller = context_.mirrors.lister(mirror_, upstream_.executor().now_ms());
   if (!caller) return schedule_comparison();
-  digest_check_.emplace(upstream_, mirror_, *std::move(caller), proof_connection_,
-                        [this](DigestCheck::Outcome outcome, int64_t revision) {
-                          digest_check_.reset();
-                          if (outcome == DigestCheck::Outcome::kUnanswered)
-                            return retry_timer_.arm(kRetryMs);
-                          if (outcome != DigestCheck::Outcome::kSame) return schedule_comparison();
-                          mirror_.store.forget_before(revision);
-                          succeed();
-                        });
+  compare(keys::Comparison::Method::kDigest, *std::move(caller));
 }
 
 void Verifier::schedule_comparison() {
   must_compare_ = true;
   awaited_ = Awaited::kNothing;
   check_.reset();
-  digest_check_.reset();
+  comparison_.reset();
   source_call_.reset();
   mirror_.note_quorum(upstream_.executor().now_ms());
   owner_.on_unproven();
@@ -137,52 +115,49 @@ void Verifier::schedule_comparison() {
   compare_timer_.arm(awaited ? 0 : reload_delay_ms(upstream_.entropy(), mirror_.store));
 }
 
-void Verifier::compare() {
+void Verifier::compare_values() {
   std::optional<Caller> caller = context_.mirrors.lister(mirror_, upstream_.executor().now_ms());
   if (!caller) return compare_timer_.arm(kRetryMs);
   context_.metrics.comparisons.add();
-  compared_sources_ = {};
-  compared_ = mirror_.store.view();
-  compared_bytes_ = 0;
-  compared_limit_ = mirror_.store.tree_bytes();
   begin_proof();
-  Listing::Owner& owner = *this;
-  listing_.emplace(mirror_.range(), upstream_, *std::move(caller), owner, compared_->revision);
+  compare(keys::Comparison::Method::kValues, *std::move(caller));
 }
 
-bool Verifier::on_page(std::string_view header, size_t bytes, size_t /*to_come*/) {
-  compared_sources_.add_member(etcd::parse_header(header).member_id);
-  mirror_.count_received(bytes - std::exchange(compared_bytes_, bytes));
-  // Pairs take less room in responses than in the store, so this bounds the memory of a comparison.
-  const bool larger = bytes > compared_limit_ + client::Pager::kPageBytes;
-  if (!larger && etcd::parse_header(header).cluster_id == cluster_id_) return true;
-  listing_.reset();
-  owner_.on_unverifiable(true, 0);
-  return false;
+void Verifier::compare(keys::Comparison::Method method, Caller caller) {
+  compared_sources_ = {};
+  const std::shared_ptr<const View> view = mirror_.store.view();
+  keys::Comparison::Owner& owner = *this;
+  comparison_.emplace(
+      upstream_.executor(), owner,
+      reads_for(mirror_, upstream_, std::move(caller), proof_connection_),
+      keys::Comparison::Plan{method, mirror_.range(), {view->tree, view->revision}});
 }
 
-void Verifier::on_listed(Tree keys, int64_t revision, uint64_t /*asked_ms*/) {
-  listing_.reset();
-  if (!same_pairs(std::exchange(compared_, nullptr)->tree, keys, mirror_.range())) {
-    return owner_.on_unverifiable(true, 0);
+bool Verifier::accepts_part(const etcd::ResponseHeader& header) {
+  compared_sources_.add_member(header.member_id);
+  return header.cluster_id == cluster_id_;
+}
+
+void Verifier::on_compared(keys::Comparison::Outcome outcome) {
+  using enum keys::Comparison::Outcome;
+  CHECK(comparison_.has_value());
+  const int64_t revision = comparison_->copy_revision();
+  comparison_.reset();
+  if (outcome == kSame) {
+    // Only this revision is proven. The window of earlier ones may be of another history.
+    mirror_.store.forget_before(revision);
+    if (std::exchange(must_compare_, false)) {
+      sources_ = compared_sources_;
+      source_timer_.arm(0);
+    }
+    return succeed();
   }
-  // Only this revision is proven. The window of earlier ones may be of another history.
-  mirror_.store.forget_before(revision);
-  sources_ = compared_sources_;
-  must_compare_ = false;
-  source_timer_.arm(0);
-  succeed();
-}
-
-void Verifier::on_list_failed(const Status& why) {
-  const bool no_such_revision = why.code() == StatusCode::kOutOfRange;
-  const bool compacted = is_compacted(why);
-  listing_.reset();
-  compared_.reset();
+  if (outcome == kUndecided) return retry_timer_.arm(kRetryMs);
+  if (!must_compare_) return schedule_comparison();
+  if (outcome == kRefused) return retry_timer_.arm(kRetryMs);
   // The watch takes the store to a revision that can be compared.
-  if (compacted && mirror_.condition().watched()) return compare_timer_.arm(kRetryMs);
-  if (no_such_revision) return owner_.on_unverifiable(!compacted, 0);
-  retry_timer_.arm(kRetryMs);
+  if (outcome == kCompacted && mirror_.condition().watched()) return compare_timer_.arm(kRetryMs);
+  owner_.on_unverifiable(/*replaced=*/outcome == kDifferent, 0);
 }
 
 void Verifier::succeed() {

@@ -3,8 +3,8 @@
 //
 // A HistoryCheck settles it with one read if any connection has survived. So does a member that
 // reports the mirror's history ID and the digest of its keys. The ID alone would not show a reverted
-// volume. Otherwise, as with etcd, the range is listed at the mirror's revision and compared with the
-// mirror, pair by pair. That costs as much as a reload, so it waits for a random delay, but watchers
+// volume. Otherwise, as with etcd, the range is compared with the mirror pair by pair
+// (keys/comparison.h). That costs as much as a reload, so it waits for a random delay, but watchers
 // carry on if nothing differs.
 //
 // The same comparison follows if the Sources are not confirmed. They are checked in every proof,
@@ -22,10 +22,9 @@
 #include <string_view>
 
 #include "common/env/executor.h"
-#include "proxy/mirror/digest_check.h"
+#include "proxy/keys/comparison.h"
 #include "proxy/mirror/feed_context.h"
 #include "proxy/mirror/history_check.h"
-#include "proxy/mirror/listing.h"
 #include "proxy/mirror/metrics.h"
 #include "proxy/mirror/mirror.h"
 #include "proxy/mirror/prover.h"
@@ -38,7 +37,7 @@ namespace gatehouse::mirror {
 // do not list together: up to one second, plus one for each MiB, and at most 15 seconds.
 uint64_t reload_delay_ms(env::Entropy& entropy, const Store& store);
 
-class Verifier final : private Listing::Owner {
+class Verifier final : private keys::Comparison::Owner {
  public:
   static constexpr uint64_t kRetryMs = 500;
   static constexpr uint64_t kSourceCheckMs = 10'000;
@@ -82,12 +81,12 @@ class Verifier final : private Listing::Owner {
   void on_sources(const Status& status, std::string_view response);
   void check_digest();
   void schedule_comparison();
-  void compare();
+  void compare_values();
+  void compare(keys::Comparison::Method method, Caller caller);
   void succeed();
-  // Listing::Owner
-  bool on_page(std::string_view header, size_t bytes, size_t to_come) override;
-  void on_listed(Tree keys, int64_t revision, uint64_t asked_ms) override;
-  void on_list_failed(const Status& why) override;
+  // keys::Comparison::Owner
+  bool accepts_part(const etcd::ResponseHeader& header) override;
+  void on_compared(keys::Comparison::Outcome outcome) override;
 
   Mirror& mirror_;
   FeedContext& context_;
@@ -97,9 +96,6 @@ class Verifier final : private Listing::Owner {
   uint64_t connection_;
   Sources sources_;
   Sources compared_sources_;
-  std::shared_ptr<const View> compared_;
-  size_t compared_limit_ = 0;  // its size in the store
-  size_t compared_bytes_ = 0;
   bool must_compare_ = false;  // until a comparison has succeeded
   // What the running proof still needs from the check of the sources.
   enum class Awaited : uint8_t { kNothing, kSources, kHistory };
@@ -110,8 +106,7 @@ class Verifier final : private Listing::Owner {
   uint64_t proof_doubts_ = 0;
   uint64_t proof_connection_ = 0;
   std::optional<HistoryCheck> check_;
-  std::optional<DigestCheck> digest_check_;
-  std::optional<Listing> listing_;
+  std::optional<keys::Comparison> comparison_;  // of values if `must_compare_`, else of digests
   env::Timer retry_timer_;
   env::Timer compare_timer_;
   env::Timer source_timer_;

@@ -76,7 +76,8 @@ Call::Call(Upstream& upstream, std::string_view path, CallKind kind, rpc::CallOp
   const bool exempt = rpc_ == nullptr || rpc_->work == etcd::Work::kExempt || kind.part_of_lock;
   const bool for_client = rpc::find(options_.metadata, usage::kForwardedFor).has_value();
   const auto purpose = rpc::find(options_.metadata, usage::kPurpose);
-  for_cache_ = purpose == usage::kForMirror || purpose == usage::kForPermission;
+  for_cache_ = purpose == usage::kForMirror || purpose == usage::kForPermission ||
+               purpose == usage::kForGets;
   if (!for_client && !purpose) options_.metadata.emplace_back(usage::kPurpose, usage::kForProxy);
   if (!exempt && for_client) turn_ = Turn::kAwaitsRequest;
   kind_.unlimited = turn_ == Turn::kTaken;

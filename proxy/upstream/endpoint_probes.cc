@@ -160,6 +160,8 @@ std::optional<ProbeResult> Endpoint::result_of(const StatusProbe::Answer& answer
     result.trouble = trouble_of(status);
   } else if (status.ok() && !result.status) {
     result.trouble = "its answer to Maintenance.Status is not a StatusResponse";
+  } else if (result.status && result.status->id == 0 && result.status->leader == 0) {
+    result.trouble = "it reports no member ID, so it is not etcd; kine is not supported";
   } else if (result.status && result.status->leader == 0) {
     result.trouble = "it has no leader";
   }

@@ -23,12 +23,13 @@ WRITES, ETCD_TOOL = "Puts on three members", "etcd's benchmark tool"
 FIXED_PUTS, SEQUENTIAL_PUTS, SATURATED_PUTS = "200 puts per second", "One sequential writer", "Saturated, 16 × 16"
 SUSTAINED = {"one": "Sustained updates", "three": "Sustained updates, three members", "long": "Sustained updates, long run"}
 CACHING, DNS = "Caching without configuration", "DNS under dnsperf"
+DEFAULT_READS = "Concurrent default reads"
 DISTANCE, NEIGHBOR = "Distant members", "A heavy neighbor"
 # What the neighbor sends, by the name of its case in neighbors.py.
 FLOODS = {"puts": "Small writes", "lists": "Large lists", "sorted-lists": "Sorted lists", "logins": "Logins"}
 # The sections whose tables are published unchanged, by the name in the marker.
 COPIED = {"kubernetes": KUBERNETES, "fleet": "Fleet", "large_fleet": "Large fleet", "lost_host": "Lost host", "dns": DNS,
-          "backup": "Recovery point"}
+          "backup": "Recovery point", "default_reads": DEFAULT_READS}
 TOOL_PUTS = "Put to the leader, 1,000 clients"
 SET_UPS, CACHING_PROXIES = ("plain", "production"), ("gatehouse", "forwarding", "etcd")
 
@@ -154,10 +155,15 @@ def proxy_summary(results: Results) -> str:
     def cached(label: str, load: str, column: int) -> list[str]:
         return [label, *(caching_figures(results, "plain", load, proxy)[column] for proxy in ("gatehouse", "etcd")), ""]
 
+    def shared(label: str, load: str) -> list[str]:
+        return [label, results.figure((label, DEFAULT_READS, results.server(DEFAULT_READS, "etcd"), load), 0, 1), "", ""]
+
     delays = ([float(row[column]) for row in results.rows(DISTANCE)[2:] if row[column] != "fails"] for column in (4, 5))
     return table(["Proxy", *proxies], [
         rate("Reads per second in front of etcd, one at a time", "Get, 1 × 1"),
         rate("Reads per second in front of etcd, 256 at once", "Get, 16 × 16"),
+        shared("etcd's CPU per read, relative to forwarding: 256 at once, of 20 keys", "Gets of 20 keys in a directory of 300,000"),
+        shared("The same, of 300,000 keys", "Gets of all 300,000 keys"),
         ["Latency relative to connecting directly, 20 ms from the members",
          *(f"{statistics.median(ratios):.2f}" if ratios else MISSING for ratios in delays), ""],
         cached("Watches on the members for 1,000 watchers of ten prefixes", "watches", 0),

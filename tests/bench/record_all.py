@@ -22,6 +22,7 @@ PARTS = {
     "cluster": ("three_members.py --rounds 3 --seconds 2 --times 30 --only 'put, 64|linearizable, 16|failover'", "--times 1"),
     "etcd-tool": ("etcd_benchmark.py --rounds 3 --scale 0.2", "--scale 0.01"),
     "proxy": ("proxy_default.py --rounds 3 --seconds 1", "--only '^Get, 1 |REST put'"),
+    "default-reads": ("default_reads.py --rounds 3 --seconds 2", "--only '20 keys'"),
     "mirrors": ("proxy_mirror.py --rounds 3 --seconds 2 --only '^get, lin|range'", ""),
     "caching": ("proxy_cache.py --scenarios reads watches --seconds 15", "--warm-up 1"),
     "distance": ("proxy_distance.py", "--only ^get"),

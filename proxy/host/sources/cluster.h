@@ -36,6 +36,8 @@ class Cluster : public rpc::CallTarget {
   virtual std::unique_ptr<rpc::CallTarget> watches_up_to(uint64_t connection) = 0;
   // A member has canceled a watch. If the token was the reason, the next call logs in again.
   virtual void on_watch_canceled(std::string_view reason) = 0;
+  // Counts it in the metric that mirrors use.
+  virtual void on_lost_event() = 0;
 
   // As configured.
   virtual std::vector<std::string> endpoints() const = 0;

@@ -10,10 +10,10 @@
 #include "etcd/client/call.h"
 #include "etcd/client/requests.h"
 #include "etcd/history_metadata.h"
-#include "etcd/range_proof.h"
 #include "etcd/watch_messages.h"
 #include "etcd/watch_progress.h"
 #include "proxy/host/sources/values.h"
+#include "proxy/keys/pacing.h"
 
 namespace gatehouse::sources {
 namespace {
@@ -21,27 +21,17 @@ namespace {
 constexpr uint64_t kGatherMs = 100;  // a burst of changes costs one copy of the input
 constexpr uint64_t kRelistMs = 1000;
 constexpr uint64_t kProbeRefusedMs = 5000;
-constexpr uint64_t kTooLargeRelistMs = 300'000;
 constexpr uint64_t kReadTimeoutMs = 5000;
 constexpr size_t kMaxParallelReads = 16;
 // A member ignores progress requests while a watcher is behind, and etcd's grpc-proxy always does.
 constexpr size_t kMaxUnanswered = 10;
 constexpr uint64_t kFirstProofMs = 5000;
-constexpr uint64_t kProofPeriodMs = 150'000;  // each takes up to half as long again
+constexpr uint64_t kProofTickMs = 1000;
 
 // Rendering a key takes several times the memory of a small pair.
 size_t cost_of(const keys::EntryRef& pair) {
   constexpr size_t kBytesPerKey = 256;
   return pair ? kBytesPerKey + pair->record().size() : 0;
-}
-
-// An event that is still on its way makes a difference too, which costs only a needless list.
-bool agrees(const keys::Tree& pairs, const etcd::Proof& proof) {
-  return std::cmp_equal(pairs.size(), proof.count) &&
-         std::ranges::all_of(proof.changed, [&](const etcd::KeyValue& pair) {
-           const keys::Entry* const found = pairs.find(pair.key);
-           return found != nullptr && found->value() == pair.value;
-         });
 }
 
 bool has_keys(const std::string& prefix, const PrefixSet::Copy& copy) {
@@ -69,7 +59,7 @@ PrefixSet::PrefixSet(Cluster& cluster, MemoryLimit& limit, Copies wanted,
   CHECK(!copies_.empty());
   for (auto entry = copies_.begin(); entry != copies_.end(); ++entry) {
     shares_.try_emplace(entry->first, limit, [this, entry] {
-      refuse_as_too_large(entry, entry->second.pairs.size());
+      refuse_as_too_large(entry);
       executor_.destroy_later(std::move(watch_));
       sync_timer_.cancel();
       list_timer_.arm(0);
@@ -83,7 +73,8 @@ void PrefixSet::list() {
   relist_from_ms_ = executor_.now_ms() + kRelistMs;
   calls_.clear();
   watch_.reset();
-  proof_.reset();
+  comparison_.reset();
+  proof_ = {};
   proof_timer_.cancel();
   probes_.clear();
   probe_timer_.cancel();
@@ -131,7 +122,7 @@ void PrefixSet::read_page(const std::shared_ptr<Listing>& listing) {
     const size_t bytes =
         listing->pager.done() ? listing->bytes : std::max(listing->bytes, share.bytes());
     if (!share.resize(bytes, /*may_evict=*/!excesses_.contains(prefix))) {
-      return refuse_as_too_large(listing->entry, listing->pairs.size());
+      return refuse_as_too_large(listing->entry);
     }
     listing->pager.done() ? on_listed(*listing) : read_page(listing);
   };
@@ -218,9 +209,11 @@ void PrefixSet::read(const std::string& request, size_t max_bytes, OnRange done)
       }));
 }
 
-void PrefixSet::refuse_as_too_large(Copies::iterator entry, size_t keys) {
+void PrefixSet::refuse_as_too_large(Copies::iterator entry) {
   auto& [prefix, copy] = *entry;
-  excesses_[prefix] = {keys, executor_.now_ms() + kTooLargeRelistMs};
+  Excess& excess = excesses_[prefix];
+  excess.pause_ms = keys::next_relist_pause_ms(excess.pause_ms, max_bytes_);
+  excess.retry_ms = executor_.now_ms() + keys::with_jitter(excess.pause_ms, cluster_.entropy());
   shares_.at(prefix).resize(0);
   copy.pairs = {};
   copy.changed = true;
@@ -234,17 +227,14 @@ void PrefixSet::probe_refused() {
   probes_.clear();
   for (const auto& [prefix, copy] : copies_) {
     if (copy.refusal.ok()) continue;
+    if (const auto excess = excesses_.find(prefix); excess != excesses_.end()) {
+      if (executor_.now_ms() >= excess->second.retry_ms) list_timer_.arm(0);
+      continue;
+    }
     etcdserverpb::RangeRequest request = client::prefix_request(prefix);
     request.set_count_only(true);
-    const auto done = [this, prefix = prefix](const rpc::CallResult& result,
-                                              const etcdserverpb::RangeResponse& range) {
-      if (!result.status.ok()) return;
-      if (const auto found = excesses_.find(prefix); found != excesses_.end()) {
-        Excess& excess = found->second;
-        if (std::cmp_less(range.count(), excess.keys)) excess.retry_ms = 0;
-        if (executor_.now_ms() < excess.retry_ms) return;
-      }
-      list_timer_.arm(0);
+    const auto done = [this](const rpc::CallResult& result, const etcdserverpb::RangeResponse&) {
+      if (result.status.ok()) list_timer_.arm(0);
     };
     probes_.push_back(client::call(cluster_, client::kRange, {}, request, done));
   }
@@ -270,48 +260,80 @@ void PrefixSet::watch() {
   }
   reliable_progress_ = history_.known();
   if (watched_.size() > 1 && !reliable_progress_) ask_version();
-  applied_ = proven_revision_ = proof_revision_ = revision_;
+  applied_ = reached_ = proven_revision_ = proof_revision_ = revision_;
 }
 
 void PrefixSet::schedule_proof(uint64_t min_ms) {
-  proof_timer_.arm(min_ms + cluster_.entropy().next() % (min_ms / 2));
+  proof_timer_.arm(keys::with_jitter(min_ms, cluster_.entropy()));
 }
 
-void PrefixSet::prove() {
-  schedule_proof(kProofPeriodMs);
+uint64_t PrefixSet::proof_period_ms() const {
+  size_t pairs = 0;
+  for (const Copies::iterator entry : watched_) pairs += entry->second.pairs.size();
+  return keys::proof_period_ms(pairs);
+}
+
+void PrefixSet::on_proof_timer() {
+  if (comparison_) {
+    proof_timer_.arm(kProofTickMs);
+    return comparison_->on_tick(/*silence_counts=*/watch_ != nullptr);
+  }
   const bool quiet =
       cluster_.revision_of(member_id_) == proof_revision_ && applied_ == proven_revision_;
-  if (watch_ && !quiet) prove_prefix(0, 0, applied_);
+  if (!watch_ || quiet) return schedule_proof(proof_period_ms());
+  proof_ = {.applied = applied_};
+  compare(0);
 }
 
-// `revision` is that of the first prefix's proof, and so the earliest.
-void PrefixSet::prove_prefix(size_t index, int64_t revision, int64_t applied) {
-  if (index == watched_.size()) {
-    proven_revision_ = std::min(revision, applied);
-    proof_revision_ = revision;
-    return;
+void PrefixSet::compare(size_t index) {
+  const auto& [prefix, copy] = *watched_[index];
+  proof_.index = index;
+  proof_.versions = {{copy.pairs, reached_}};
+  const auto read = [this](const rpc::CallOptions& options, std::string_view request,
+                           rpc::UnaryDone done) {
+    return rpc::call_unary(*cluster_.calls_up_to(max_connection_), client::kRange.path, options,
+                           request, std::move(done));
+  };
+  const std::string end = prefix_end(prefix);
+  keys::Comparison::Owner& owner = *this;
+  comparison_.emplace(
+      executor_, owner, read,
+      keys::Comparison::Plan{
+          .range = {prefix, end}, .copy = proof_.versions.front(), .since = proven_revision_});
+  proof_timer_.arm(kProofTickMs);
+}
+
+std::optional<keys::Version> PrefixSet::version_up_to(int64_t revision) {
+  // The prefix may have been evicted, or its events dropped.
+  if (!watch_) return std::nullopt;
+  const auto later =
+      std::ranges::upper_bound(proof_.versions, revision, {}, &keys::Version::revision);
+  if (later == proof_.versions.begin()) return std::nullopt;
+  proof_.versions.erase(proof_.versions.begin(), std::prev(later));
+  return keys::Version{proof_.versions.front().tree, std::min(revision, reached_)};
+}
+
+void PrefixSet::want(int64_t /*revision*/) {
+  if (watch_ && reliable_progress_) watch_->send(etcd::encode_progress());
+}
+
+void PrefixSet::on_compared(keys::Comparison::Outcome outcome) {
+  using enum keys::Comparison::Outcome;
+  CHECK(comparison_.has_value());
+  if (proof_.index == 0) proof_.revision = comparison_->cluster_revision();
+  comparison_.reset();
+  proof_.versions.clear();
+  if (outcome == kUndecided) return schedule_proof(kFirstProofMs);
+  if (outcome == kDifferent) {
+    LOG_ERROR(cluster_.logger(), "a member's watch has lost an event; listing the keys again",
+              {"prefix", watched_[proof_.index]->first});
+    cluster_.on_lost_event();
   }
-  const std::string& prefix = watched_[index]->first;
-  rpc::CallOptions options;
-  options.max_silence_ms = kReadTimeoutMs;
-  options.max_receive_bytes = client::Pager::kPageBytes;
-  const auto target = cluster_.calls_up_to(max_connection_);
-  const std::string request = etcd::encode_proof_query(
-      {.range = {prefix, prefix_end(prefix)}, .since = proven_revision_, .values = true});
-  proof_ = rpc::call_unary(
-      *target, client::kRange.path, options, request,
-      [this, index, revision, applied](const rpc::CallResult& result, std::string_view response) {
-        const StatusCode code = result.status.code();
-        if (code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded) {
-          return schedule_proof(kFirstProofMs);
-        }
-        const std::optional<etcd::Proof> proof = etcd::parse_proof(response);
-        if (!result.status.ok() || !proof || !agrees(watched_[index]->second.pairs, *proof)) {
-          listed_for_proof_ = true;
-          return list_timer_.arm(0);
-        }
-        prove_prefix(index + 1, revision != 0 ? revision : proof->header.revision, applied);
-      });
+  if (outcome != kSame) return list_timer_.arm(0);
+  if (proof_.index + 1 < watched_.size()) return compare(proof_.index + 1);
+  proven_revision_ = std::min(proof_.revision, proof_.applied);
+  proof_revision_ = proof_.revision;
+  schedule_proof(proof_period_ms());
 }
 
 void PrefixSet::ask_version() {
@@ -326,6 +348,7 @@ void PrefixSet::ask_version() {
 
 void PrefixSet::on_part(std::string_view bytes, size_t remaining) {
   if (!watch_) return;
+  if (comparison_) comparison_->on_watch_active();
   if (!response_) {
     response_ = std::make_unique<client::WatchReader>(bytes.size() + remaining,
                                                       std::bind_front(&PrefixSet::add_event, this));
@@ -344,10 +367,7 @@ void PrefixSet::on_part(std::string_view bytes, size_t remaining) {
     return retry("the watch was cancelled: " + response.reason);
   }
   if (response.created && !proof_timer_.armed()) {
-    // A prefix that changes all the time would otherwise be listed every few seconds.
-    const bool soon =
-        !std::exchange(listed_for_proof_, false) && response.header.revision > revision_;
-    schedule_proof(soon ? kFirstProofMs : kProofPeriodMs);
+    schedule_proof(response.header.revision > revision_ ? kFirstProofMs : proof_period_ms());
   }
   if (response.is_stream_progress()) return apply_events(response.header.revision);
   received_ = std::max(received_, response.last_revision);
@@ -395,7 +415,12 @@ void PrefixSet::apply_events(int64_t revision) {
                              : cost_of(copy.pairs.put(event.pair));
     MemoryLimit::Share& share = shares_.at(prefix);
     share.resize(share.bytes() - freed);
+    if (comparison_ && event.entry == watched_[proof_.index]) {
+      proof_.versions.push_back({copy.pairs, event.revision});
+    }
   }
+  reached_ = std::max(reached_, revision);
+  if (comparison_) comparison_->on_advanced(reached_);
   std::erase_if(events_, [&](const Event& event) { return event.revision <= revision; });
   publish();
 }

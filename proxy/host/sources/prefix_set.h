@@ -4,11 +4,12 @@
 // transaction separately, so events wait until a progress notification covers them. If the members
 // cannot provide one, the prefixes are listed again. During an outage the copies do not change.
 //
-// The watch may lose events. Soon after each list, and then every few minutes, the copies are therefore
-// compared with what has changed in the cluster (etcd/range_proof.h). A difference causes another list.
+// The watch may lose events. Soon after it has had to catch up, and then periodically, the copies are
+// therefore compared with what has changed in the cluster (keys/comparison.h). A difference causes
+// another list.
 //
 // A prefix that is denied, or that does not fit into the memory limit, is *refused*. The others go on
-// without it, and a count of its keys shows when it is worth listing again.
+// without it. It is listed again once a member allows that, or after a pause (keys/pacing.h).
 //
 // Thread: the cluster's executor.
 #pragma once
@@ -30,11 +31,12 @@
 #include "proxy/host/sources/cluster.h"
 #include "proxy/host/sources/memory_limit.h"
 #include "proxy/host/sources/sighting.h"
+#include "proxy/keys/comparison.h"
 #include "proxy/keys/tree.h"
 
 namespace gatehouse::sources {
 
-class PrefixSet final : private rpc::ClientHandler {
+class PrefixSet final : private rpc::ClientHandler, private keys::Comparison::Owner {
  public:
   struct Copy {
     bool whole_names = true;  // only keys that pass is_below() count as a sighting
@@ -75,9 +77,9 @@ class PrefixSet final : private rpc::ClientHandler {
     size_t bytes = 0;
     int64_t modified = 0;
   };
-  // A prefix that has not fitted. It is listed again once it has fewer keys, or after a long time.
+  // A prefix that has not fitted.
   struct Excess {
-    size_t keys = 0;
+    uint64_t pause_ms = 0;
     uint64_t retry_ms = 0;
   };
   using OnRange = std::function<void(const Status&, std::string_view response)>;
@@ -89,13 +91,14 @@ class PrefixSet final : private rpc::ClientHandler {
   void on_listed(Listing& listing);
   void check_if_lost(const std::string& prefix, Sighting& sighting);
   void read(const std::string& request, size_t max_bytes, OnRange done);
-  void refuse_as_too_large(Copies::iterator entry, size_t keys);
+  void refuse_as_too_large(Copies::iterator entry);
   void probe_refused();
   void watch();
   void ask_version();
-  void prove();
-  void prove_prefix(size_t index, int64_t revision, int64_t applied);
   void schedule_proof(uint64_t min_ms);
+  uint64_t proof_period_ms() const;
+  void on_proof_timer();
+  void compare(size_t index);
   bool add_event(const etcd::EventView& event);
   void synchronize();
   void apply_events(int64_t revision);
@@ -103,6 +106,11 @@ class PrefixSet final : private rpc::ClientHandler {
   void refresh_directories(Copy& copy) const;
   void publish();
   void retry(const std::string& why);
+
+  // keys::Comparison::Owner
+  void on_compared(keys::Comparison::Outcome outcome) override;
+  std::optional<keys::Version> version_up_to(int64_t revision) override;
+  void want(int64_t revision) override;
 
   // rpc::ClientHandler, for the watch
   bool accepts_parts() const override { return true; }
@@ -137,13 +145,21 @@ class PrefixSet final : private rpc::ClientHandler {
   uint64_t relist_from_ms_ = 0;
   uint64_t member_id_ = 0;  // of the listing
   int64_t applied_ = 0;     // the revision of the last event in the copies, or of the listing
+  int64_t reached_ = 0;     // the copies are as of this revision
   // The copies have had every pair up to here. It never passes `applied_`, because a late event can
-  // overwrite a value that a proof has found right.
+  // still spoil a copy that a proof has found right.
   int64_t proven_revision_ = 0;
   int64_t proof_revision_ = 0;  // the cluster's, at the last proof
-  bool listed_for_proof_ = false;
-  std::unique_ptr<rpc::ClientCall> proof_;
-  env::Timer proof_timer_{executor_, [this] { prove(); }};
+  // A proof in progress compares one prefix after another.
+  struct Proof {
+    size_t index = 0;                     // in `watched_`
+    int64_t applied = 0;                  // `applied_` when the proof began
+    int64_t revision = 0;                 // the cluster's, for the first prefix
+    std::vector<keys::Version> versions;  // of that copy, since its comparison began
+  };
+  Proof proof_;
+  std::optional<keys::Comparison> comparison_;
+  env::Timer proof_timer_{executor_, [this] { on_proof_timer(); }};
   std::vector<std::unique_ptr<rpc::ClientCall>> probes_;
   env::Timer probe_timer_{executor_, [this] { probe_refused(); }};
   env::Timer list_timer_{executor_, [this] { list(); }};

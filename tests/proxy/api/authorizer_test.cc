@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "common/base/prefix.h"
-#include "proxy/mirror/reader.h"
+#include "proxy/mirror/metrics.h"
 #include "tests/proxy/upstream/one_member.h"
 
 namespace gatehouse::proxy::api {
@@ -100,7 +100,8 @@ class AuthorizerTest : public ::testing::Test {
   upstream::testing::OneMember member_;
   mirror::Metrics metrics_{member_.registry};
   mirror::Mirror mirror_{mirror::Extent{}};
-  Authorizer authorizer_{*member_.upstream, metrics_, {}};
+  upstream::Questions questions_{*member_.upstream, metrics_.authorizations, metrics_.probes};
+  Authorizer authorizer_{*member_.upstream, questions_};
 };
 
 TEST_F(AuthorizerTest, OneYesIsForAllThatIsWithinIt) {
@@ -200,12 +201,16 @@ TEST_F(AuthorizerTest, WhatHasBeenTakenBackIsSeenByTheNextQuestion) {
 TEST_F(AuthorizerTest, AnAnswerIsForThoseWhoCameBeforeItsQuestion) {
   Reader first;
   std::vector<std::unique_ptr<Reader>> later;
+  env::Timer next_turn(member_.rig.sim, [&] {
+    for (const auto& reader : later) begin(*reader, token("root"), {"/a/2", ""});
+  });
   begin(first, token("root"), {"/a/1", ""});
+  next_turn.arm(1);
+  member_.rig.network.set_link("client", "m1:1", {.delay_ms = 5});
   for (int i = 0; i < 100; ++i) {
     later.push_back(std::make_unique<Reader>());
-    begin(*later.back(), token("root"), {"/a/2", ""});
   }
-  member_.rig.sim.run_until_idle();
+  member_.rig.sim.advance(100);
   EXPECT_EQ(first.told, 101);
   for (const auto& reader : later) EXPECT_EQ(reader->told, 102);
   EXPECT_EQ(asked().size(), 2U);
@@ -226,7 +231,7 @@ TEST_F(AuthorizerTest, AMemberThatSaysNothingIsNotWaitedForForEver) {
   member_.rig.network.partition("client", "m1:1");
   Reader reader;
   begin(reader, token("root"), {"/a/1", ""});
-  member_.rig.sim.advance(mirror::Reader::kPatienceMs);
+  member_.rig.sim.advance(upstream::Questions::kTimeoutMs);
   EXPECT_EQ(reader.told, 0);
 }
 
@@ -244,7 +249,7 @@ TEST_F(AuthorizerTest, StalePermissionsHoldOnlyAsLastVerified) {
   const auto read = [&](const char* user, const char* key, bool serializable = true) {
     Reader reader;
     begin(reader, token(user), {key, ""}, serializable);
-    member_.rig.sim.advance(mirror::Reader::kPatienceMs);
+    member_.rig.sim.advance(upstream::Questions::kTimeoutMs);
     return reader.told;
   };
   EXPECT_EQ(read("alice", "/a/2"), Reader::kStale);

@@ -48,7 +48,7 @@ class GuardedRead : public ::testing::Test {
           return invalid_argument("etcdserver: user name is empty");
         });
     proxy_.server.add({"etcdserverpb.KV", "Range", rpc::MethodKind::kUnary},
-                      range_factory({reader_, misses_, authorizer_, proofs_, concurrent_}));
+                      range_factory({reader_, misses_, authorizer_, questions_, sizes_}));
     mirror::Tree tree;
     tree.put(pair_of("k", "public", 5));
     mirror_.store.reset(std::move(tree), 5);
@@ -116,33 +116,13 @@ class GuardedRead : public ::testing::Test {
   mirror::Metrics metrics_{member_.registry};
   mirror::Mirrors mirrors_{{.prefixes = {""}}};
   mirror::Mirror& mirror_ = **mirrors_.list()->begin();
-  mirror::Reader reader_{mirrors_, *member_.upstream, metrics_};
-  Misses misses_{*member_.upstream, "/etcdserverpb.KV/Range", {}};
-  Authorizer authorizer_{*member_.upstream, metrics_, {}};
-  ReadProofs proofs_{reader_, authorizer_, *member_.upstream};
-  ConcurrentReads concurrent_{*member_.upstream};
+  upstream::Questions questions_{*member_.upstream, metrics_.authorizations, metrics_.probes};
+  mirror::Reader reader_{mirrors_, *member_.upstream, questions_, metrics_};
+  Misses misses_{*member_.upstream, {}};
+  Authorizer authorizer_{*member_.upstream, questions_};
+  GetSizes sizes_;
   rpc::testing::Host& proxy_ = member_.rig.host("proxy:1");
 };
-
-TEST_F(GuardedRead, ShowsNothingThatIsNewerThanThePermission) {
-  // The first page of a long list relies on a probe.
-  mirror::Tree tree;
-  for (int i = 0; i < 200; ++i) tree.put(pair_of("k" + std::string(i, 'k'), "public", 5));
-  mirror_.store.reset(std::move(tree), 5);
-  mirror_.set_proof_due(reader_.executor().now_ms());
-  writes_meanwhile_ = true;
-  etcdserverpb::RangeRequest request;
-  request.set_range_end("l");
-  request.set_limit(1);
-  Recorder recorder;
-  read(recorder, {{"token", "alice"}}, request);
-  ASSERT_EQ(recorder.status(), Status().to_string());
-  etcdserverpb::RangeResponse response;
-  ASSERT_TRUE(response.ParseFromString(recorder.messages.at(0)));
-  EXPECT_EQ(response.header().revision(), 5);
-  ASSERT_EQ(response.kvs_size(), 1);
-  EXPECT_EQ(response.kvs(0).value(), "public");
-}
 
 TEST_F(GuardedRead, ARememberedPermissionCoversNoLaterChange) {
   EXPECT_EQ(poll(), "public");

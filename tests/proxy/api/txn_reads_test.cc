@@ -68,7 +68,7 @@ struct TxnReads : SecondMember, testing::DistantMember {
     return all;
   }
 
-  proxy::HostCluster host{proxy->upstream};
+  proxy::HostCluster host{proxy->upstream, proxy->metrics.lost_events};
   Status status;
   etcdserverpb::TxnResponse txn;
 };

@@ -51,7 +51,7 @@ std::string text(const Copy& copy) {
   return all;
 }
 
-struct CopyFile : testing::Test {
+struct CopyFile : ::testing::Test {
   CopyFile() { EXPECT_TRUE(env::create_directories_durably(disk, "dir").ok()); }
 
   std::string read(SimFileSystem& from) {

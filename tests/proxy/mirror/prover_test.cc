@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "proxy/keys/pacing.h"
 #include "tests/proxy/api/fake_member.h"
 #include "tests/proxy/api/small_proxy.h"
 #include "tests/proxy/api/watch_client.h"
@@ -78,18 +79,15 @@ TEST_F(LostEvent, IsRepairedDespiteConstantCompactionAtTheCurrentRevision) {
   }
 }
 
-TEST_F(LostEvent, CancelsTheWatchersAndEndsTheTrustInAllWatches) {
-  start({.prefixes = {"/m/", "/other/"}});
+TEST_F(LostEvent, CancelsTheWatchers) {
+  start();
   WatchClient client(rig, *proxy);
   client.create("/m/a");
-  const Mirror& other = *proxy->from_mirrors.reader.find({"/other/k", ""});
-  ASSERT_TRUE(proxy->mirrors.trusts_watch(other, rig.sim.now_ms()));
   member.lose_next_event();
   member.put("/m/a", "second");
   rig.sim.advance(kFiveMinutesMs);
   EXPECT_GT(client.responses().back().compact_revision(), 0);
   EXPECT_EQ(proxy->read("/m/a").response.kvs(0).value(), "second");
-  EXPECT_FALSE(proxy->mirrors.trusts_watch(other, rig.sim.now_ms()));
 }
 
 TEST_F(LostEvent, IsFoundInAnyPartOfALargeMirror) {
@@ -99,6 +97,18 @@ TEST_F(LostEvent, IsFoundInAnyPartOfALargeMirror) {
   rig.sim.advance(kFiveMinutesMs);
   EXPECT_EQ(cached_keys(), 12'001);
   EXPECT_EQ(member.proofs, 2);
+}
+
+TEST_F(LostEvent, IsLookedForLessOftenInAHugeMirror) {
+  constexpr int kKeys = 120'000;
+  for (int i = 0; i < kKeys; ++i) member.put("/m/" + std::to_string(1'000'000 + i), "");
+  member.history.clear();
+  start();
+  member.put("/elsewhere", "v");
+  rig.sim.advance(uint64_t{3} * kKeys - 5000);
+  EXPECT_EQ(proxy->metrics.proofs.value(), 0U);
+  rig.sim.advance(uint64_t{3} * kKeys / 2 + 10'000);
+  EXPECT_EQ(proxy->metrics.proofs.value(), 1U);
 }
 
 TEST_F(LostEvent, IsRepairedInAnAutomaticMirror) {
@@ -151,7 +161,7 @@ TEST_F(LostEvent, AQuietClusterGetsNoProofAndABusyOneFew) {
 TEST_F(LostEvent, IsFoundAfterALateEventHasSpoiledAProvenMirror) {
   member.version = "3.4.23";
   start();
-  member.feed_delay_ms = Prover::kMaxPeriodMs + Prover::kSilenceMs;
+  member.feed_delay_ms = keys::kMinProofPeriodMs * 3 / 2 + keys::Comparison::kSilenceMs;
   member.put("/m/brief", "v");
   lose_deletion("/m/brief");
   rig.sim.advance(member.feed_delay_ms + 1000);
@@ -167,7 +177,7 @@ TEST_F(LostEvent, ALateEventIsNone) {
     member.version = version;
     member.feed_delay_ms = 0;
     start();
-    member.feed_delay_ms = Prover::kSilenceMs - 3000;
+    member.feed_delay_ms = keys::Comparison::kSilenceMs - 3000;
     for (uint64_t ms = 0; ms < 2 * kFiveMinutesMs; ms += 30'000) {
       member.put("/m/a", "again");
       rig.sim.advance(30'000);

@@ -1,4 +1,5 @@
 // Endpoints whose addresses lead to another server than before.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <array>
@@ -390,6 +391,16 @@ TEST_F(WrongServer, AdditionalConnectionsAreVerifiedToo) {
   route({"m4:1"});
   cluster.rig.sim.advance(10'000);
   EXPECT_EQ(cluster.started("m4:1"), std::ssize(streams));
+}
+
+TEST(Kine, IsNamedInsteadOfAMissingLeader) {
+  Cluster cluster;
+  cluster.start("k0:1");  // its member ID is 0
+  cluster.without_leader = "k0:1";
+  cluster.upstream->set_endpoints({"k0:1"});
+  cluster.rig.sim.advance(3000);
+  EXPECT_THAT(cluster.upstream->problems(),
+              ::testing::Contains(::testing::HasSubstr("kine is not supported")));
 }
 
 }  // namespace

@@ -110,7 +110,7 @@ class Reader final : public Client {
   }
 
  private:
-  static constexpr int kConcurrentReads = 24;  // enough to share a probe
+  static constexpr int kConcurrentReads = 24;  // so that they share calls
 
   void step() override {
     if (session_.may_read("/") && world_.overdue(waiting_since_ms_, world_.bounds.read_ms)) {

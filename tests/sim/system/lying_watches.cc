@@ -28,7 +28,6 @@ constexpr std::array<Directory, 2> kDirectories{
 struct Phase {
   bool writing = false;
   bool linearizable = false;  // such reads would reveal most lies before a periodic proof does
-  bool crowds_may_err = true;
   std::map<std::string, uint64_t>
       right_since_ms;  // of serializable lists; kNever: the last was wrong
 };
@@ -78,17 +77,15 @@ class Skeptic final : public Client {
  private:
   void step() override {
     const Directory& directory = kDirectories[++steps_ % 2];
-    if (steps_ % 10 < 2) return read(directory.prefix, /*serializable=*/true, /*may_err=*/true);
+    if (steps_ % 10 < 2) return read(directory.prefix, /*serializable=*/true);
     if (!phase_->linearizable) return;
-    const bool crowd = kernel_.one_in(3);
-    const bool may_err = crowd && directory.keys > 100 && phase_->crowds_may_err;
-    for (int reads = crowd ? 24 : 1; reads > 0; --reads) {
+    for (int reads = kernel_.one_in(3) ? 24 : 1; reads > 0; --reads) {
       read(kernel_.one_in(3) ? directory.prefix : directory.key(kernel_.entropy().below(8)),
-           /*serializable=*/false, may_err);
+           /*serializable=*/false);
     }
   }
 
-  void read(const std::string& prefix, bool serializable, bool may_err) {
+  void read(const std::string& prefix, bool serializable) {
     etcdserverpb::RangeRequest request;
     request.set_key(prefix);
     if (prefix.ends_with('/')) request.set_range_end(prefix_end(prefix));
@@ -103,9 +100,10 @@ class Skeptic final : public Client {
           const Epoch& history = world_.history();
           const int64_t revision = serializable ? history.revision() : response.header().revision();
           const bool right = revision >= acknowledged && history.range(prefix, revision) == records;
-          if (!right && !may_err) fail_safety("a linearizable read of " + prefix + " is wrong");
+          if (!right && !serializable)
+            fail_safety("a linearizable read of " + prefix + " is wrong");
           // A proof must not make the next one overlook a change that the watch has yet to bring.
-          if (!serializable && !may_err && kernel_.one_in(2)) read(prefix, serializable, may_err);
+          if (!serializable && kernel_.one_in(2)) read(prefix, serializable);
           if (!serializable) return;
           uint64_t& since_ms = phase_->right_since_ms.try_emplace(prefix, kNever).first->second;
           since_ms = right ? std::min(since_ms, now_ms()) : kNever;
@@ -140,10 +138,7 @@ void run_lying_watches(Deployment& deployment) {
   phase->writing = true;
   phase->linearizable = !kernel.one_in(3);
   kernel.set_lies(Kernel::Lies::kNow);
-  for (uint64_t seconds = kernel.between(1, 6); seconds > 0; --seconds) {
-    deployment.wait(1000);
-    phase->crowds_may_err = proxy.metric_sum(kLostEventsMetric) == 0;
-  }
+  deployment.wait(1000 * kernel.between(1, 6));
   phase->writing = false;
   deployment.wait(1000);
   kernel.set_lies(Kernel::Lies::kLater);

@@ -23,7 +23,7 @@ struct FollowedPrefix : ::testing::Test {
     member.add_to(rig.host(proxy::api::testing::kMember).server);
     for (const char* key : {"/t/a", "/t/b"}) member.put(key, "first");
     proxy = std::make_unique<proxy::api::testing::SmallProxy>(rig, mirror::MirrorsOptions());
-    cluster.emplace(proxy->upstream);
+    cluster.emplace(proxy->upstream, proxy->metrics.lost_events);
     set.emplace(*cluster, limit, PrefixSet::Copies{{"/t/", {}}}, [this](const auto& copies) {
       values = values_of(copies.at("/t/").pairs, "/t/");
       refusal = copies.at("/t/").refusal;
@@ -63,18 +63,35 @@ TEST_F(FollowedPrefix, IsRepairedWithinFiveMinutes) {
   member.remove("/t/a");
   rig.sim.advance(kFiveMinutesMs);
   EXPECT_EQ(values, (Values{{"b", "second"}}));
+  EXPECT_EQ(proxy->metrics.lost_events.value(), 2U);
 }
 
-TEST_F(FollowedPrefix, IsRepairedAfterALateEventHasOverwrittenAProvenValue) {
+TEST_F(FollowedPrefix, IsNotListedAgainForEventsThatAreOnTheirWay) {
+  follow_also({{"/t/", {}}, {"/u/", {}}});
+  const int reads = member.reads;
+  for (const uint64_t delay_ms : {0U, 300U}) {
+    member.feed_delay_ms = delay_ms;
+    member.linearizable_delay_ms = 300 - delay_ms;
+    for (uint64_t ms = 0; ms < kFiveMinutesMs; ms += 250) {
+      ms % 1000 == 750 ? member.remove("/t/a") : member.put("/t/a", std::to_string(ms));
+      rig.sim.advance(250);
+    }
+  }
+  EXPECT_GE(member.proofs, 6);
+  EXPECT_EQ(member.reads, reads);
+  EXPECT_EQ(proxy->metrics.lost_events.value(), 0U);
+}
+
+TEST_F(FollowedPrefix, IsRepairedAfterALateEventHasSpoiledAProvenCopy) {
   member.feed_delay_ms = 240'000;
-  member.put("/t/a", "late");
+  member.put("/t/brief", "late");
   member.lose_next_event();
-  member.put("/t/a", "first");
+  member.remove("/t/brief");
   rig.sim.advance(member.feed_delay_ms + 1000);
   ASSERT_EQ(member.proofs, 1);
-  ASSERT_EQ(values.at("a"), "late");
+  ASSERT_EQ(values.at("brief"), "late");
   rig.sim.advance(kFiveMinutesMs);
-  EXPECT_EQ(values.at("a"), "first");
+  EXPECT_FALSE(values.contains("brief"));
 }
 
 TEST_F(FollowedPrefix, IsProvenOnlyAfterAChangeAndNotListedAgain) {
@@ -90,8 +107,11 @@ TEST_F(FollowedPrefix, IsRefusedWhileItIsTooLarge) {
   fill("/t/", 20);
   EXPECT_EQ(refusal.code(), StatusCode::kResourceExhausted);
   EXPECT_EQ(values, Values());
+  const int requests = member.reads + member.revisions_asked;
+  rig.sim.advance(2 * kFiveMinutesMs);
+  EXPECT_LE(member.reads + member.revisions_asked - requests, 8);
   for (int i = 1; i < 20; ++i) member.remove("/t/" + std::to_string(i));
-  rig.sim.advance(6000);
+  rig.sim.advance(kFiveMinutesMs + 5000);
   EXPECT_TRUE(refusal.ok());
   EXPECT_EQ(values.size(), 3U);
 }

@@ -51,7 +51,7 @@ class Agreement : public ::testing::TestWithParam<unsigned> {
     member_.add_to(rig_.host(proxy::api::testing::kMember).server);
     proxy_.emplace(rig_,
                    mirror::MirrorsOptions{.prefixes = {"/skydns/"}, .internal_prefix = "/skydns/"});
-    cluster_.emplace(proxy_->upstream);
+    cluster_.emplace(proxy_->upstream, proxy_->metrics.lost_events);
     records_.emplace(rig_.sim, proxy_->mirrors);
     dns_.emplace(rig_.sim, dns::Zones{{*dns::Name::parse("cluster.local")}, "/skydns"}, *records_,
                  *cluster_, proxy_->registry, log::Logger());

@@ -1,6 +1,6 @@
 // Linearizable reads that are confirmed by proofs: they are right whatever the watch does, take one
 // round trip, and cost the member only what has changed.
-#include "proxy/api/read_proofs.h"
+#include "proxy/api/read_proof.h"
 
 #include <gtest/gtest.h>
 
@@ -187,18 +187,61 @@ TEST_F(ProvenReads, TheMemberChecksThePermissionInTheSameCall) {
   EXPECT_EQ(hits(), before + 1);
 }
 
-TEST_F(ProvenReads, APageAtARevisionTakesOneRoundTrip) {
+TEST_F(ProvenReads, PagesAndPastRevisionsAreForwardedAndMakeNoMirror) {
   fill("/m/", 300);
+  fill("/a/", 300);
   const int64_t revision = member.revision;
-  for (const rpc::CallOptions& options : {rpc::CallOptions(), token}) {
-    member.feed_delay_ms = 1000;
-    member.put("/m/1", "later");
-    const int64_t before = hits();
-    EXPECT_EQ(read(list_of("/m/", revision), options), 1U);
-    EXPECT_EQ(hits(), before + 1);
+  member.put("/m/1", "later");
+  for (int i = 0; i < 20; ++i) {
+    for (const char* prefix : {"/m/", "/a/"}) {
+      etcdserverpb::RangeRequest page = client::prefix_request(prefix);
+      page.set_limit(100);
+      EXPECT_EQ(read(page.SerializeAsString()), 1U);
+      EXPECT_EQ(read(list_of(prefix, revision)), 1U);
+    }
   }
-  member.compacted = member.revision;
-  read(list_of("/m/", revision), token);
+  EXPECT_EQ(hits(), 0);
+  EXPECT_EQ(proxy->mirrors.list()->size(), 1U);
+}
+
+TEST_F(ProvenReads, NoLostEventMakesConcurrentOnesWrong) {
+  for (const int keys : {20, 150, 2000}) {
+    fill("/m/", keys, 1);
+    member.lose_next_event();
+    member.put("/m/7", "lost" + std::to_string(keys));
+    calls.clear();
+    for (int i = 0; i < 64; ++i) get("/m/7");
+    for (int i = 0; i < 8; ++i) unary(*proxied, client::kRange.path, list_of("/m/"));
+    rig.sim.advance(5000);
+    for (const Recorder& call : calls) {
+      EXPECT_TRUE(call.messages.at(0).contains("lost" + std::to_string(keys)));
+    }
+  }
+}
+
+TEST_F(ProvenReads, ConcurrentOnesOfASmallMirrorShareOneProof) {
+  fill("/m/", 100, 1);
+  member.proofs = 0;
+  for (int i = 0; i < 100; ++i) get("/m/" + std::to_string(i));
+  EXPECT_EQ(round_trips(calls.back(), 1), 1U);
+  EXPECT_EQ(hits(), 100);
+  EXPECT_LE(member.proofs, upstream::Questions::kFewWaiters + 1);
+}
+
+TEST_F(ProvenReads, OnlyTheRangeInDoubtIsProvenAgain) {
+  fill("/m/", 25'000, 1);
+  fill("/m/few/", 20);
+  read(list_of("/m/few/"));
+  member.feed_delay_ms = 500;
+  member.remove("/m/few/1");
+  member.proofs = 0;
+  read(list_of("/m/few/"));
+  rig.sim.advance(5000);
+  EXPECT_EQ(proxy->metrics.proofs.value(), 1U);
+  EXPECT_EQ(member.proofs, 2);
+  const int64_t before = hits();
+  read(list_of("/m/few/"));
+  EXPECT_EQ(hits(), before + 1);
 }
 
 TEST_F(ProvenReads, ConcurrentGetsShareCallsThatFitTheMembersLimit) {
@@ -227,7 +270,7 @@ TEST_F(ProvenReads, AFloodOfSmallListsDoesNotAvoidTheQueue) {
     unary(*proxied, client::kRange.path, request.SerializeAsString());
   }
   rig.sim.advance(kRoundTripMs * 9 / 10);
-  EXPECT_LE(member.proofs, ReadProofs::kMaxKeysInFlight / 100 + ReadProofs::kMaxProofsPerCall);
+  EXPECT_LE(member.proofs, upstream::Questions::kMaxWeight / 100 + 64);
   rig.sim.advance(10'000);
   for (const Recorder& call : calls) ASSERT_EQ(call.messages.size(), 1U);
 }

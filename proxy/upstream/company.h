@@ -1,4 +1,4 @@
-// Company: whether a question to a member should wait another turn for more readers. Those that one
+// Company: whether a call of questions.h should wait another turn for more readers. Those that one
 // answer has released tend to return together, and can then share the next question too. Nobody waits
 // while the loop is idle: a turn that brings no reader ends the wait.
 //
@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace gatehouse::mirror {
+namespace gatehouse::upstream {
 
 class Company {
  public:
@@ -29,4 +29,4 @@ class Company {
   size_t gathered_ = 0;  // a turn ago
 };
 
-}  // namespace gatehouse::mirror
+}  // namespace gatehouse::upstream
