@@ -342,7 +342,8 @@ void WatchService::look_for_leader() {
   const bool outage = any && upstream_.holds_calls();
   for (WatchCall* call : calls_) {
     if (!call->wants_leader()) continue;
-    if (outage && etcd::reopens_stream(call->client().metadata())) {
+    if (outage && !call->sequencer().has_watchers() &&
+        etcd::reopens_stream(call->client().metadata())) {
       handed_back.push_back(call);
       continue;
     }
@@ -354,7 +355,7 @@ void WatchService::look_for_leader() {
     }
   }
   for (WatchCall* call : ended) call->sequencer().finish(etcd::errors::kNoLeader.status());
-  for (WatchCall* call : handed_back) call->sequencer().stop(etcd::kNoConnection.status());
+  for (WatchCall* call : handed_back) call->sequencer().finish(etcd::kNoConnection.status());
   if (any) leader_timer_.arm(kLeaderLookMs);
 }
 

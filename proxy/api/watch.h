@@ -18,7 +18,8 @@
 // watch of a borrowed mirror, which outlasts a lost quorum, and for one that has been interrupted.
 // The stream also ends when a mirror has had neither a watch nor a sign of a quorum for three
 // seconds, except early in an outage. A Go client gets such a stream back during an outage, so that
-// it can try another proxy.
+// it can try another proxy, unless it has watchers. Only the stream knows what those have seen, and
+// so whether the outage ends in a restore that has lost it.
 #pragma once
 
 #include <cstdint>

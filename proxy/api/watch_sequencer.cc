@@ -317,10 +317,10 @@ void WatchSequencer::prepare_stop() {
   begin_progress();
 }
 
-void WatchSequencer::stop(const Status& status) {
+void WatchSequencer::stop() {
   if (!open_) return;
   send_resume_points();
-  finish(status);
+  finish(etcd::errors::kStopped.status());
 }
 
 void WatchSequencer::on_member_finished(const rpc::CallResult& result) {

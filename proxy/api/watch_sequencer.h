@@ -38,7 +38,6 @@
 #include "common/debug/part.h"
 #include "common/env/lifetime.h"
 #include "etcd/access_grant.h"
-#include "etcd/errors.h"
 #include "proxy/api/grant_checks.h"
 #include "proxy/api/member_watches.h"
 #include "proxy/api/provisional_watch.h"
@@ -102,6 +101,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
 
   bool open() const { return open_; }
   bool has(int64_t id) const { return slots_.contains(id); }
+  bool has_watchers() const { return !slots_.empty(); }
   bool has_mirrored() const { return mirrored_ > 0; }
   // Null unless a mirror feeds this watcher.
   mirror::Mirror* mirror_of(int64_t id) const;
@@ -117,8 +117,8 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
 
   // Brings the watchers up to date and then calls stop(). That may never happen.
   void prepare_stop();
-  // Sends each watcher its resume point, and ends the stream with an error that clients resume after.
-  void stop(const Status& status = etcd::errors::kStopped.status());
+  // Sends each watcher its resume point, and ends the stream because the proxy is stopping.
+  void stop();
   void finish(const Status& status, const rpc::Metadata& trailing = {});
   // Drops all watchers and sends nothing more.
   void close();

@@ -142,8 +142,10 @@ TEST_F(GoClientInAnOutage, ItGetsBackTheStreamsThatRequireALeader) {
   const std::vector<Recorder*> without_leader = open(go);
   const std::vector<Recorder*> other_client = open({.metadata = {{"hasleader", "true"}}});
   rig.sim.advance(1000);
-  for (size_t i = 0; i < early.size(); ++i) {
-    EXPECT_EQ(early[i]->status(), kHandedBack) << i;
+  EXPECT_EQ(early[0]->status(), kHandedBack);
+  EXPECT_FALSE(early[1]->finished()) << "its watcher must be canceled if a restore follows";
+  EXPECT_FALSE(early[2]->finished());
+  for (size_t i = 0; i < late.size(); ++i) {
     EXPECT_EQ(late[i]->status(), kHandedBack) << i;
     EXPECT_FALSE(without_leader[i]->finished()) << i;
     EXPECT_FALSE(other_client[i]->finished()) << i;
