@@ -12,6 +12,7 @@
 #include "common/codec/json_writer.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/rpc.h"
+#include "ctl/client/txn_reads.h"
 #include "ctl/commands/families.h"
 #include "ctl/commands/service_support.h"
 #include "etcd/client/requests.h"
@@ -116,7 +117,12 @@ Status read_batch(Client& client, const InstanceAddresses& batch,
                   etcdserverpb::TxnResponse& found) {
   etcdserverpb::TxnRequest reads;
   for (const auto& [key, addresses] : batch) client::then_get(reads, key);
-  return client.call(rpc::kTxn, reads, &found);
+  if (withstands_txn_reads(client)) return client.call(rpc::kTxn, reads, &found);
+  for (const etcdserverpb::RequestOp& read : reads.success()) {
+    GATEHOUSE_RETURN_IF_ERROR(client.call(rpc::kRange, read.request_range(),
+                                          found.add_responses()->mutable_response_range()));
+  }
+  return {};
 }
 
 // Members check both branches of a transaction, and without a comparison never take the second.

@@ -8,6 +8,7 @@
 #include "ctl/cli/progress.h"
 #include "ctl/client/pipeline.h"
 #include "ctl/client/rpc.h"
+#include "ctl/client/txn_reads.h"
 #include "ctl/transfer/cluster_keys.h"
 #include "ctl/transfer/commands.h"
 #include "ctl/transfer/entry_sorter.h"
@@ -199,6 +200,7 @@ class Import {
 
   // Reads only the file's keys, because those in between may be numerous or forbidden to the user.
   Status compare_keys(int64_t base, const ComparePair& compare) {
+    if (!withstands_txn_reads(client_)) return compare_keys_singly(base, compare);
     std::vector<Pair> batch;
     size_t bytes = 0;
     ProgressBar bar = progress_of_pass();
@@ -221,6 +223,29 @@ class Import {
     }));
     if (!batch.empty()) GATEHOUSE_RETURN_IF_ERROR(look_up());
     return lookups.drain();
+  }
+
+  Status compare_keys_singly(int64_t base, const ComparePair& compare) {
+    ProgressBar bar = progress_of_pass();
+    Pipeline lookups(client_, rpc::kRange);
+    GATEHOUSE_RETURN_IF_ERROR(for_each_wanted([&](Pair& next) {
+      etcdserverpb::RangeRequest get;
+      get.set_key(next.key());
+      get.set_revision(base);
+      return lookups.add(
+          std::move(get), [&, wanted = std::move(next)](
+                              const Status& status, const etcdserverpb::RangeResponse& response) {
+            bar.add(1);
+            if (!status.ok()) return lookup_error(status, base, wanted);
+            return compare(&wanted, response.kvs().empty() ? nullptr : &response.kvs(0));
+          });
+    }));
+    return lookups.drain();
+  }
+
+  static Status lookup_error(const Status& status, int64_t base, const Pair& wanted) {
+    return explain_read(status, base, kCompactedBaseAdvice)
+        .with_context("reading " + go_quote(wanted.key()));
   }
 
   static etcdserverpb::TxnRequest lookup_of(std::span<const Pair> batch, int64_t base) {
@@ -249,10 +274,7 @@ class Import {
       GATEHOUSE_RETURN_IF_ERROR(compare_batch(batch.first(batch.size() / 2), base, compare));
       return compare_batch(batch.subspan(batch.size() / 2), base, compare);
     }
-    if (!status.ok()) {
-      return explain_read(status, base, kCompactedBaseAdvice)
-          .with_context("reading " + go_quote(batch[0].key()));
-    }
+    if (!status.ok()) return lookup_error(status, base, batch[0]);
     if (response.responses_size() != std::ssize(batch)) {
       return internal_error("the server's response does not match the transaction");
     }

@@ -47,6 +47,18 @@ class OldRelease(support.Case):
         self.assertIn(b'"hello"', etcd_rest.request(proxy.port, "GET", "/v2/keys/dir").data)
         self.assertEqual(calls_of(member, "Txn"), before)
 
+    def test_the_preview_of_an_import_causes_no_txn(self) -> None:
+        member = self.enterContext(EtcdCluster(1, self.scratch(), kind=cluster.ETCD_354))[0]
+        client = self.enterContext(contextlib.closing(etcd_grpc.Client(member.endpoint)))
+        for prefix in PREFIXES:
+            client.put(prefix + "key", "old")
+        file = self.scratch() / "keys.json"
+        file.write_text(cluster.try_ctl(member, "get", "--prefix", "/app/", "-w", "json", program=cluster.GATEHOUSECTL).stdout)
+        client.put(PREFIXES[3] + "key", "new")
+        preview = cluster.try_ctl(member, "import", str(file), program=cluster.GATEHOUSECTL).stdout
+        self.assertEqual([prefix for prefix in PREFIXES if prefix in preview], [PREFIXES[3]], preview)
+        self.assertEqual(calls_of(member, "Txn"), 0)
+
     def test_doctor_names_the_release_and_finds_alarms_without_a_log_entry(self) -> None:
         member = self.enterContext(EtcdCluster(1, self.scratch(), kind=cluster.ETCD_354))[0]
         etcd_rest.post(member.client_port, "/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": "171"})
