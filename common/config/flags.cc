@@ -168,6 +168,7 @@ class Parser {
       fail("--" + option.name + " has no value, so it would take the flag --" +
                std::string(flag->name) + " as its value; give it one, or remove it",
            option.name);
+      return std::nullopt;  // an error about the value would quote that flag's secret
     }
     return next;
   }

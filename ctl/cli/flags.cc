@@ -202,6 +202,14 @@ Status set_named(const Flag& flag, std::string_view text, FlagValues& values) {
                           "\" flag: " + status.message());
 }
 
+// As in "--cacert $UNSET --password=secret", where an error about the value would quote the secret.
+bool lacks_value(const std::string* next, const FlagValues& values) {
+  if (next == nullptr) return true;
+  const size_t equals = next->find('=');
+  return next->starts_with("--") && equals != std::string::npos &&
+         values.find(std::string_view(*next).substr(2, equals - 2)) != nullptr;
+}
+
 // One "--…"; takes its value from `next` when it needs one. `used` counts the arguments.
 Status parse_long(std::string_view argument, const std::string* next, FlagValues& values,
                   ParsedWords& parsed, size_t& used) {
@@ -216,7 +224,8 @@ Status parse_long(std::string_view argument, const std::string* next, FlagValues
   }
   if (equals != std::string_view::npos) return set_named(*flag, body.substr(equals + 1), values);
   if (flag->kind == FlagKind::kBool) return set_named(*flag, "true", values);
-  if (next == nullptr) return invalid_argument("flag needs an argument: " + std::string(argument));
+  if (lacks_value(next, values))
+    return invalid_argument("flag needs an argument: " + std::string(argument));
   used = 2;
   return set_named(*flag, *next, values);
 }
@@ -240,7 +249,7 @@ Status parse_short(std::string_view argument, const std::string* next, FlagValue
       continue;
     }
     if (!letters.empty()) return set_named(*flag, letters, values);
-    if (next == nullptr) {
+    if (lacks_value(next, values)) {
       return invalid_argument(fmt::format("flag needs an argument: '{0}' in -{0}", letter));
     }
     used = 2;

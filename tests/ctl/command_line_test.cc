@@ -80,6 +80,7 @@ TEST(Flags, SaysWhatIsWrong) {
   EXPECT_EQ(message({"--bogus"}), "unknown flag");
   EXPECT_EQ(message({"-v"}), "unknown shorthand flag");
   EXPECT_EQ(message({"--limit"}), "flag needs an argument: --limit");
+  EXPECT_EQ(message({"--limit", "--limit=secret"}), "flag needs an argument: --limit");
   EXPECT_EQ(message({"-iw"}), "flag needs an argument: 'w' in -w");
   EXPECT_EQ(message({"--limit=zz"}), R"(invalid argument "zz" for "--limit" flag: )"
                                      R"(strconv.ParseInt: parsing "zz": invalid syntax)");
