@@ -3,16 +3,24 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include <algorithm>
+
 #include "member/autopilot/disk_guard.h"
 
 namespace gatehouse::autopilot {
 namespace {
 
-bool share_file_system(const std::string& first, const std::string& second) {
+// An overlay, a Btrfs subvolume or a ZFS dataset has a device number of its own, but reports the free
+// space that it shares.
+bool share_space(const std::string& first, const std::string& second) {
   struct stat one{};
   struct stat other{};
-  return ::stat(first.c_str(), &one) == 0 && ::stat(second.c_str(), &other) == 0 &&
-         one.st_dev == other.st_dev;
+  if (::stat(first.c_str(), &one) != 0 || ::stat(second.c_str(), &other) != 0) return false;
+  if (one.st_dev == other.st_dev) return true;
+  constexpr uint64_t kWrittenMeanwhile = uint64_t{4} << 20;
+  const auto [less, more] =
+      std::minmax({measure_disk(first).free_bytes, measure_disk(second).free_bytes});
+  return more - less <= kWrittenMeanwhile;
 }
 
 }  // namespace
@@ -20,10 +28,10 @@ bool share_file_system(const std::string& first, const std::string& second) {
 Status check_backup_room(const std::vector<std::string>& directories, const std::string& target,
                          size_t bytes) {
   for (const std::string& directory : directories) {
-    if (!share_file_system(directory, target)) continue;
     const DiskSpace space = measure_disk(directory);
     const uint64_t kept_bytes = 2 * space.reserve_bytes();
     if (space.assumed_free_bytes() >= kept_bytes + bytes) continue;
+    if (!share_space(directory, target)) continue;
     return resource_exhausted(fmt::format(
         "--backup-to {} is on the file system of {}, whose last {} MiB are kept for the member. "
         "Free space there, or back up to another file system",

@@ -4,6 +4,7 @@
 import os
 import secrets
 import shutil
+import subprocess
 
 from tests.cluster import support
 from tests.cluster.autopilot_support import AutopilotCase, await_log, call, put
@@ -40,10 +41,25 @@ class Space(AutopilotCase):
         wait_for(lambda: put(member, "key") is None, "a write")
 
     def test_a_backup_on_the_data_disk_fails_before_the_member_does(self):
+        self.fill_the_disk_beside_a_backup(lambda disk: disk)
+
+    def test_so_does_a_backup_on_an_overlay_of_that_disk(self):
+        def overlay(disk):
+            lower, upper, work, merged = (disk / name for name in ("lower", "upper", "work", "merged"))
+            for directory in (lower, upper, work, merged):
+                directory.mkdir()
+            options = f"lowerdir={lower},upperdir={upper},workdir={work}"
+            subprocess.run(["mount", "-t", "overlay", "-o", options, "container", merged], check=True)
+            self.addCleanup(subprocess.run, ["umount", "--lazy", merged], check=True)
+            return merged
+
+        self.fill_the_disk_beside_a_backup(overlay)
+
+    def fill_the_disk_beside_a_backup(self, parent_on):
         (member,) = members = self.members_of([support.MEMBER_BINARY()], start=False)
         disk = member.data_dir.with_name("disk")
         self.mount(member, disk, 500)
-        member.argv += [f"--data-dir={disk}/data", f"--backup-to={disk}/backup", "--backup-snapshot-interval=1s"]
+        member.argv += [f"--data-dir={disk}/data", f"--backup-to={parent_on(disk)}/backup", "--backup-snapshot-interval=1s"]
         members.start()
         for i in range(20):
             self.assertIsNone(put(member, f"large{i}", secrets.token_urlsafe(750_000)))
