@@ -252,6 +252,7 @@ class Targets(backup_support.Case):
         stale = shutil.copytree(self.target, self.target.with_name("stale"))
         member.start()
         revision = put(member, "b")
+        wait_for_backup(member, revision)
         member.stop()
         share = self.target.rename(self.target.with_name("share"))
         stale.rename(self.target)

@@ -324,7 +324,7 @@ class Permissions(support.Case):
         add = [GATEHOUSECTL, "service", "add", "web", f"--proxy={self.front.endpoint}", "--port=1", "--user=app:pw"]
         key = re.search(r"must be allowed to write the key (/skydns/\S+): etcdserver: permission denied", command(*add).stderr)[1]
         self.assertEqual(tool(self.front, "--user=root:pw", "role", "grant-permission", "app", "write", key).returncode, 0)
-        self.assertEqual(command(*add).returncode, 0)
+        self.assertIn(f"the proxy may not write {key} (etcdserver: permission denied); give the proxy a --user", command(*add).stderr)
 
     def test_a_certificate_over_http_gets_a_warning(self):
         app = certificates.make(self.scratch(), authority=self.tls, subject="/CN=app")
