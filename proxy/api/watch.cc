@@ -10,6 +10,7 @@
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
 #include "etcd/go_client.h"
+#include "etcd/usage/forwarded.h"
 #include "proxy/api/watch_sequencer.h"
 #include "proxy/api/watch_wire.h"
 #include "proxy/mirror/decision.h"
@@ -43,6 +44,11 @@ class WatchCall final : public rpc::ServerHandler,
   }
 
   bool wants_leader() const { return wants_leader_ && sequencer_.open(); }
+  // Whether it is another proxy's own, and every member may have restarted since it began.
+  bool hides_restart() const {
+    return service_.upstream_.oldest_connection() > connection_ && sequencer_.has_watchers() &&
+           rpc::find(call_.metadata(), usage::kPurpose).has_value();
+  }
   const rpc::ServerCall& client() const { return call_; }
   WatchSequencer& sequencer() { return sequencer_; }
   bool stopping() const { return stopping_; }
@@ -228,6 +234,7 @@ class WatchCall final : public rpc::ServerHandler,
   WatchService& service_;
   const bool authenticated_;  // who came with a token
   const bool wants_leader_;
+  const uint64_t connection_ = service_.upstream_.last_connection();
   bool stopping_ = false;
   const std::list<WatchCall*>::iterator place_;
   std::optional<WatchRequest> pending_;  // waits for a mirror or a permission check
@@ -250,11 +257,13 @@ WatchService::WatchService(mirror::Reader& reader, Authorizer& authorizer,
                       }),
       leader_timer_(reader.executor(), [this] { look_for_leader(); }) {
   reader_.set_listener(this);
+  upstream_.set_oldest_connection_listener([this] { end_streams_of_proxies(); });
   progress_timer_.arm(kProgressMs);
 }
 
 WatchService::~WatchService() {
   reader_.set_listener(nullptr);
+  upstream_.set_oldest_connection_listener(nullptr);
   CHECK(calls_.empty());
 }
 
@@ -312,6 +321,12 @@ void WatchService::stop() {
 void WatchService::end_streams() {
   for (WatchCall* call : calls_) {
     if (call->stopping()) call->sequencer().stop();
+  }
+}
+
+void WatchService::end_streams_of_proxies() {
+  for (WatchCall* call : calls_) {
+    if (call->hides_restart()) call->sequencer().stop();
   }
 }
 

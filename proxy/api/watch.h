@@ -74,6 +74,8 @@ class WatchService final : private mirror::Reader::Listener {
 
   void on_mirrors_changed() override;
   void end_streams();
+  // Another proxy takes an unbroken stream for an unbroken history (mirror/history_check.h).
+  void end_streams_of_proxies();
   void look_for_leader();
   void refresh_positions();
   // Made when it is asked for first.

@@ -175,6 +175,12 @@ class Upstream final : private env::TurnEndHook {
   void set_connection_listener(std::function<void()> listener) {
     connection_listener_ = std::move(listener);
   }
+  // The lowest number of a working connection; kAnyConnection if there is none.
+  uint64_t oldest_connection() const { return oldest_connection_; }
+  // Called when that changes, outside the callbacks of calls. There is one listener; null removes it.
+  void set_oldest_connection_listener(std::function<void()> listener) {
+    oldest_connection_listener_ = std::move(listener);
+  }
 
   // An item for each member, and for those that leave.
   void tell(debug::Part& part) const;
@@ -226,6 +232,7 @@ class Upstream final : private env::TurnEndHook {
   uint64_t hold_ms(bool wait_for_ready);
   void update_outage();
   void update_queue();
+  void update_oldest_connection();
   Status why_unreachable() const;
   // The endpoint for a call's first attempt, or the reason to refuse the call.
   Result<Endpoint*> pick_first(CallKind kind, bool for_leader);
@@ -291,6 +298,8 @@ class Upstream final : private env::TurnEndHook {
   env::Timer follow_timer_{executor_, [this] { follow_list(); }};
   env::Timer first_choice_timer_{executor_, [this] { change_list([](EndpointList&) {}); }};
   std::function<void()> connection_listener_;
+  uint64_t oldest_connection_ = kAnyConnection;
+  std::function<void()> oldest_connection_listener_;
   LagMonitor lag_monitor_{executor_, all_};
   env::Lifetime lifetime_;
 };

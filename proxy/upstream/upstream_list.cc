@@ -67,6 +67,7 @@ void Upstream::follow_list() {
     if (changed) endpoint->end_established_streams();
   }
 
+  update_oldest_connection();
   update_outage();
   if (usable()) {
     outage_.on_serving(now);
@@ -78,6 +79,14 @@ void Upstream::follow_list() {
   update_queue();
   lag_monitor_.on_health();
   if (options_.first_loop) export_health();
+}
+
+void Upstream::update_oldest_connection() {
+  uint64_t oldest = kAnyConnection;
+  for (const auto& endpoint : endpoints_) oldest = std::min(oldest, endpoint->connection_number());
+  if (std::exchange(oldest_connection_, oldest) != oldest && oldest_connection_listener_) {
+    oldest_connection_listener_();
+  }
 }
 
 void Upstream::update_queue() {

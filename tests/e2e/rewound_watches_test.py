@@ -3,11 +3,12 @@
 rewound_watches_test.py [--proxy PROGRAM] [TEST]"""
 
 import contextlib
+import pathlib
 import shutil
 
 from tests.e2e import support
 from tests.e2e.auth_support import etcd_grpc
-from tests.lib.cluster import EtcdCluster, ctl
+from tests.lib.cluster import EtcdCluster, ctl, wait_for
 
 
 class RewoundCluster(support.Case):
@@ -42,6 +43,32 @@ class RewoundCluster(support.Case):
         self.copy.rename(self.member.data_dir)
         self.member.start()
         self.assert_canceled_at(2)
+
+    def test_the_mirror_of_a_second_proxy_does_not_serve_what_was_lost(self) -> None:
+        self.member.stop()
+        current = self.member.data_dir.rename(self.scratch() / "current")
+        self.copy.rename(self.member.data_dir)
+        self.member.start()
+        with contextlib.closing(etcd_grpc.Client(self.member.endpoint)) as direct:
+            for _ in range(40):
+                direct.put("other", "beyond the lost revisions")
+        self.swap_data(current, self.copy)
+        edge = self.proxy([self.proxy([self.member.endpoint]).endpoint], "--mirror=k")
+        client = self.enterContext(contextlib.closing(etcd_grpc.Client(edge.endpoint)))
+
+        def is_read_from_the_mirror() -> bool:
+            self.assertEqual(client.value("k", end="l"), b"lost")
+            return bool(support.total(support.metrics(edge.port), "etcd_grpc_proxy_cache_hits_total"))
+
+        wait_for(is_read_from_the_mirror, "the mirror")
+        self.swap_data(self.copy, current)
+        self.assertEqual({client.value("k", end="l") for _ in range(50)}, {b"old"})
+
+    def swap_data(self, new: pathlib.Path, former: pathlib.Path) -> None:
+        self.member.stop()
+        self.member.data_dir.rename(former)
+        new.rename(self.member.data_dir)
+        self.member.start()
 
     def test_a_restart_does_not(self) -> None:
         self.member.kill()
