@@ -170,6 +170,7 @@ void WatchSequencer::add(mirror::WatchGroup& group, const WatchCreate& request, 
     slot.provisional = std::make_unique<ProvisionalWatch>(stream, provisional_timer_);
   }
   if (request.start == 0 && revision > reached) {
+    group.mirror().store.note_watched_from(revision);
     attach(group, slot, *id, revision + 1, grant);
   } else {
     revision = std::max(revision, attach(group, slot, *id, request.start, grant));
@@ -293,6 +294,7 @@ void WatchSequencer::move_to_mirror(int64_t id, Slot& slot) {
   if (group == nullptr || !group->admits(grant.version)) return;
   members_.give_up(id);
   slot.provisional.reset();
+  if (next != slot.request.start) group->mirror().store.note_watched_from(next - 1);
   attach(*group, slot, id, next, grant);
   on_advanced();
 }

@@ -67,6 +67,7 @@ void Store::install(Tree tree, int64_t revision, bool new_history) {
   auto view = std::make_shared<const View>(View{revision, tree_, load() + 1, put_bytes_});
   const MutexLock lock(mutex_);
   ++load_;
+  watched_from_ = 0;
   complete_ = keys::Completeness(keys::Completeness::Mark{revision, put_bytes_});
   if (new_history) {
     ++history_;

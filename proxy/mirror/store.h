@@ -164,6 +164,10 @@ class Store {
   // A client has been answered at this revision, so no later answer may go back before it.
   void note_shown(int64_t revision) { raise(shown_revision_, revision); }
   int64_t shown_revision() const { return shown_revision_.load(); }
+  // A watcher continues after this revision, which a member has reported and the store may lack.
+  void note_watched_from(int64_t revision) { raise(watched_from_, revision); }
+  // The highest of those since reset().
+  int64_t watched_from() const { return watched_from_.load(); }
 
   // A cursor is the lowest revision that a reader still needs. Steps from there on survive a
   // compaction, though not the limits of the window.
@@ -207,6 +211,7 @@ class Store {
   std::atomic<int64_t> anonymous_revision_{0};
   std::atomic<uint64_t> anonymous_ms_{0};
   std::atomic<int64_t> shown_revision_{0};
+  std::atomic<int64_t> watched_from_{0};
   std::atomic<uint64_t> load_{0};
   std::atomic<size_t> published_keys_{0};
   std::atomic<size_t> published_tree_bytes_{0};

@@ -126,11 +126,13 @@ void Verifier::compare_values() {
 void Verifier::compare(keys::Comparison::Method method, Caller caller) {
   compared_sources_ = {};
   const std::shared_ptr<const View> view = mirror_.store.view();
+  // A watcher that is ahead of the store would skip the events that another history has in between.
+  const int64_t revision = std::max(view->revision, mirror_.store.watched_from());
   keys::Comparison::Owner& owner = *this;
   comparison_.emplace(
       upstream_.executor(), owner,
       reads_for(mirror_, upstream_, std::move(caller), proof_connection_),
-      keys::Comparison::Plan{method, mirror_.range(), {view->tree, view->revision}});
+      keys::Comparison::Plan{method, mirror_.range(), {view->tree, revision}});
 }
 
 bool Verifier::accepts_part(const etcd::ResponseHeader& header) {
@@ -145,7 +147,7 @@ void Verifier::on_compared(keys::Comparison::Outcome outcome) {
   comparison_.reset();
   if (outcome == kSame) {
     // Only this revision is proven. The window of earlier ones may be of another history.
-    mirror_.store.forget_before(revision);
+    mirror_.store.forget_before(std::min(revision, mirror_.store.revision()));
     if (std::exchange(must_compare_, false)) {
       sources_ = compared_sources_;
       source_timer_.arm(0);
