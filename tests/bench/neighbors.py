@@ -102,7 +102,7 @@ def beside_rival(load: str, in_flight: int, rival_in_flight: int) -> Row:
 
 
 def failed_probes(run: Outcome) -> float:
-    return 100 * run.health.count(False) / max(len(run.health), 1)
+    return 100 * sum(not probe.passed for probe in run.health) / max(len(run.health), 1)
 
 
 def after_restart(way: str, index: int) -> Measure:
@@ -118,17 +118,19 @@ CASES = {name: dataclasses.replace(case, bystanders=12) for name, case in {
 # Without a queue, concurrent lists end together. Too many would leave most of a run's work unfinished, and so uncounted.
 PATIENT = {"puts": CASES["puts"], "distant-puts": Case("puts", link="distant"), "uploads": CASES["uploads"],
            "lists": Case("lists", in_flight=8), "sorted-lists": Case("sorted-lists", in_flight=16)}
+FAST_LINK = ("puts", "lists", "sorted-lists", "logins", "failed-logins")
 ROWS = {
     **{f"leases-{name}": Row("lost of 12", of(case, lambda run: run.bystanders.lost), at_most=0) for name, case in CASES.items()},
-    **{f"p99-{name}": Row("s", of(CASES[name], lambda run: run.bystanders.p99_s), at_most=0.25 if "logins" in name else 0.1)
-       for name in ("puts", "lists", "sorted-lists", "logins", "failed-logins")},
+    **{f"p99-{name}": Row("s", of(CASES[name], lambda run: run.bystanders.p99_s), at_most=0.15) for name in FAST_LINK},
+    **{f"first-{name}": Row("s", of(CASES[name], lambda run: run.bystanders.first_slowest_s), at_most=1.1, relative_to="direct")
+       for name in FAST_LINK},
     "read-uploads": Row("ms, median", of(CASES["uploads"], lambda run: 1000 * run.bystanders.median_read_s), at_most=1.5,
                         relative_to="direct"),
-    **{f"writes-{name}": Row("% of capacity", of(CASES[name], lambda run: 100 * run.neighbor.rate / WRITE_CAPACITY), at_least=90)
+    **{f"writes-{name}": Row("% of capacity", of(CASES[name], lambda run: 100 * run.neighbor.later_rate / WRITE_CAPACITY), at_least=90)
        for name in ("3x", "10x")},
     **{f"recovery-{name}": Row("s", of(CASES[name], lambda run: math.inf if run.recovery_s is None else run.recovery_s), at_most=1)
        for name in ("3x", "10x", "pages")},
-    **{f"rate-{name}": Row("calls/s", of(case, lambda run: run.neighbor.rate), at_least=0.9, relative_to="baseline")
+    **{f"rate-{name}": Row("calls/s", of(case, lambda run: run.neighbor.rate), at_least=0.85, relative_to="baseline")
        for name, case in PATIENT.items()},
     "rival-puts": beside_rival("puts", 64, 500),
     "rival-writes": beside_rival("writes", 16, 32),

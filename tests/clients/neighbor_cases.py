@@ -21,6 +21,8 @@ class Load:
     limit: int = 0  # of a list
     rate: int = 0  # calls per second, whatever the responses
     peer_megabits: int = 0
+    connections: int = 1  # of gRPC, to each endpoint
+    directories: int = 1  # at the top level, that it writes to
 
 
 # No two lists can share a response, and a mirror can answer only current-pages. Values are 10 kB, so that decoding costs little.
@@ -36,10 +38,13 @@ LOADS = {
     "logins": Load("login", 200),
     "failed-logins": Load("failed-login", 200),  # each with another password, so that none can share a call
     "unread-watches": Load("watch", 200, 10_000, rate=20),
+    "scattered-uploads": Load("put", 300, 30_000, connections=30, directories=300),
+    "lease-keys": Load("lease-keys", 200, 100, keys=12_800),
 }
+NOT_DRAWN = {"hashes": Load("hash", 100, 1000, keys=20_000), "long-list": Load("list", 1, 10_000, keys=1400, limit=1400)}
 LINKS = {"fast": (0, 0), "limited": (0, 20), "distant": (100, 0), "slow": (20, 2)}  # round trip in ms, and Mbit/s
 CHOICES: dict[str, tuple[str, ...]] = {
-    "load": tuple(LOADS), "protocol": ("grpc", "rest"), "place": ("same", "other", "twenty"), "link": tuple(LINKS),
+    "load": (*LOADS, *NOT_DRAWN), "protocol": ("grpc", "rest", "unix"), "place": ("same", "other", "twenty"), "link": tuple(LINKS),
     "members": cluster.KINDS, "endpoints": ("all", "leader"), "users": ("no", "yes", "jwt"), "route": ("proxy", "direct")}
 REST_CONNECTIONS = 500
 
@@ -48,7 +53,7 @@ REST_CONNECTIONS = 500
 class Case:
     load: str
     deadline_ms: int = 0  # of each attempt, with two retries. Without one, the neighbor is patient
-    protocol: str = "grpc"  # with one connection to each endpoint, or REST with 500 in all
+    protocol: str = "grpc"  # with one connection to each endpoint, or REST with 500 in all. "unix" is gRPC at a proxy's Unix socket
     place: str = "same"  # the neighbor is on the bystanders' host, on another, or on twenty others that share a link
     link: str = "fast"  # from the hosts to the members
     members: str = cluster.ETCD_37
@@ -70,9 +75,9 @@ class Case:
         return self.users != "no" or self.load.endswith("logins")
 
     def sized_load(self) -> Load:
-        load = LOADS[self.load]
+        load = (LOADS | NOT_DRAWN)[self.load]
         # A list of 10 MB would take most of a case on a limited link, and 500 of them more memory than a test may use.
-        if load.keys and not load.limit and (self.link == "limited" or self.protocol == "rest"):
+        if load.kind.endswith("list") and not load.limit and (self.link == "limited" or self.protocol == "rest"):
             load = dataclasses.replace(load, keys=min(load.keys, 100))
         if self.rate:
             return dataclasses.replace(load, in_flight=0, rate=self.rate)
@@ -93,6 +98,11 @@ FIXED = {
     "abandoned-sorts": Case("sorted-lists", 2000, seconds=10),
     "abandoned-watches": Case("unread-watches", 1000, protocol="rest", link="limited"),
     "fleet-write-overload": Case("writes", 2000, place="twenty", rate=10 * WRITE_CAPACITY),
+    "one-long-list": Case("long-list", link="limited", endpoints="leader"),
+    "scattered-uploads": Case("scattered-uploads", link="limited", seconds=8),
+    "unix-pages": Case("pages", protocol="unix", link="limited", endpoints="leader"),
+    "lease-keys": Case("lease-keys"),
+    "hashes": Case("hashes"),
 }
 
 
@@ -112,7 +122,7 @@ def parse(text: str) -> Case:
 def draw(seed: int, count: int) -> list[Case]:
     chance = random.Random(seed)
     conditions: dict[str, typing.Sequence[object]] = {
-        "deadline_ms": (0, 0, 1000, 2000), "protocol": CHOICES["protocol"], "place": ("same", *CHOICES["place"]),
+        "deadline_ms": (0, 0, 1000, 2000), "protocol": ("grpc", "rest"), "place": ("same", *CHOICES["place"]),
         "link": ("fast", "limited", "distant"), "members": (cluster.ETCD_37, cluster.ETCD_37, cluster.OURS),
         "endpoints": CHOICES["endpoints"], "users": ("no", "no", "no", "yes")}
     decks = {name: deck(chance, cards) for name, cards in conditions.items()}

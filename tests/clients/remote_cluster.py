@@ -38,8 +38,8 @@ def leads(member: cluster.Member) -> bool:
 
 class RemoteCluster:
     def __init__(self, kind: str, directory: pathlib.Path, stack: contextlib.ExitStack, flags: Sequence[str] = (),
-                 peer_queue_ms: int = 0, linked_peers: bool = True) -> None:
-        """Without `linked_peers`, the members bypass their link, which saves its CPU time."""
+                 peer_queue_ms: int = 0, linked_peers: bool = True, launcher: Sequence[str] = ()) -> None:
+        """Without `linked_peers`, the members bypass their link, which saves its CPU time. `launcher` precedes their commands."""
         self._directory, self._stack = directory, stack
         self.routes: list[Route] = []
         self._has_users = False
@@ -51,6 +51,8 @@ class RemoteCluster:
             for flag in ("--initial-advertise-peer-urls", "--initial-cluster"):
                 at = member.argv.index(flag) + 1
                 member.argv[at] = re.sub(r"(?<=//)[^,]+", lambda peer: self.peer_link.entrances[peer[0]], member.argv[at])
+        for member in self.members:
+            member.argv[:0] = launcher
         stack.callback(self.members.stop)
         self.members.start()
 

@@ -20,6 +20,7 @@ const (
 	smallCallInterval = 100 * time.Millisecond
 	smallCallKey      = "/bystander/key"
 	concurrentJoins   = 4 // more would be a flood of logins
+	fleetsFirstBurst  = 5 * time.Second
 )
 
 type bystanderSettings struct {
@@ -43,9 +44,12 @@ type bystanders struct {
 	calls   sync.WaitGroup
 
 	sync.Mutex
+	began         time.Time
 	written       int64 // the highest acknowledged revision
-	reads, writes []time.Duration
+	reads         []time.Duration
+	first, later  []time.Duration // of all calls, by whether they began during the flood's first burst
 	failures      []string
+	earlyFailures int // of calls that began within fleetsFirstBurst
 	wrong         []string
 }
 
@@ -87,10 +91,17 @@ func joinAll(s bystanderSettings) (*bystanders, error) {
 }
 
 // record counts a failed call with the time that it took, so that failures do not improve the quantiles.
-func (g *bystanders) record(latencies *[]time.Duration, began time.Time, err error) {
-	*latencies = append(*latencies, time.Since(began))
+func (g *bystanders) record(began time.Time, err error) {
+	if began.Sub(g.began) < firstBurst {
+		g.first = append(g.first, time.Since(began))
+	} else {
+		g.later = append(g.later, time.Since(began))
+	}
 	if err != nil {
 		g.failures = append(g.failures, brief(err))
+		if began.Sub(g.began) < fleetsFirstBurst {
+			g.earlyFailures++
+		}
 	}
 }
 
@@ -99,7 +110,7 @@ func (g *bystanders) write(ctx context.Context) {
 	response, err := g.all[0].Put(ctx, smallCallKey+"0", "value")
 	g.Lock()
 	defer g.Unlock()
-	if g.record(&g.writes, began, err); err == nil {
+	if g.record(began, err); err == nil {
 		g.written = max(g.written, response.Header.Revision)
 	}
 }
@@ -111,9 +122,19 @@ func (g *bystanders) read(ctx context.Context) {
 	response, err := g.all[0].Get(ctx, smallCallKey+"0")
 	g.Lock()
 	defer g.Unlock()
-	if g.record(&g.reads, began, err); err == nil && written > 0 && (len(response.Kvs) != 1 || response.Kvs[0].ModRevision < written) {
+	g.reads = append(g.reads, time.Since(began))
+	if g.record(began, err); err == nil && written > 0 && (len(response.Kvs) != 1 || response.Kvs[0].ModRevision < written) {
 		g.wrong = append(g.wrong, fmt.Sprintf("a read missed the write of revision %d", written))
 	}
+}
+
+// list asks for a range that it has not asked for before, so that no mirror answers.
+func (g *bystanders) list(ctx context.Context) {
+	began := time.Now()
+	_, err := g.all[0].Get(ctx, fmt.Sprint("/bystander/", began.UnixNano(), "/"), clientv3.WithPrefix())
+	g.Lock()
+	defer g.Unlock()
+	g.record(began, err)
 }
 
 func (g *bystanders) withDeadline(call func(context.Context)) {
@@ -122,11 +143,11 @@ func (g *bystanders) withDeadline(call func(context.Context)) {
 	call(ctx)
 }
 
-// makeCalls lets the first bystander write and read in turn, on a schedule that slow responses do not delay.
+// makeCalls lets the first bystander write, read and list in turn, on a schedule that slow responses do not delay.
 func (g *bystanders) makeCalls() {
 	ticks := time.Tick(smallCallInterval)
 	for turn := 0; ; turn++ {
-		g.calls.Go(func() { g.withDeadline([]func(context.Context){g.write, g.read}[turn%2]) })
+		g.calls.Go(func() { g.withDeadline([]func(context.Context){g.write, g.read, g.list}[turn%3]) })
 		select {
 		case <-g.stopped:
 			return
@@ -160,9 +181,9 @@ func (g *bystanders) report() object {
 	if g.all[0].watched.Load() < g.written {
 		g.failures = append(g.failures, "the watch has not delivered the last write")
 	}
-	all := slices.Concat(g.reads, g.writes)
-	return object{"lost": lost.Load(), "calls": len(all), "failures": append([]string{}, g.failures...),
-		"wrong": append([]string{}, g.wrong...), "median_read_s": quantile(g.reads, 0.5), "p99_s": quantile(all, 0.99)}
+	return object{"lost": lost.Load(), "calls": len(g.first) + len(g.later), "failures": append([]string{}, g.failures...),
+		"early_failures": g.earlyFailures, "wrong": append([]string{}, g.wrong...), "median_read_s": quantile(g.reads, 0.5),
+		"first_slowest_s": slices.Max(g.first).Seconds(), "p99_s": quantile(g.later, 0.99)}
 }
 
 func controlBystanders(r request) (_ any, err error) {
@@ -171,6 +192,7 @@ func controlBystanders(r request) (_ any, err error) {
 		theBystanders, err = joinAll(r.Bystanders)
 		return true, err
 	case "bystanders-start":
+		theBystanders.began = time.Now()
 		theBystanders.calls.Go(theBystanders.makeCalls)
 		return true, nil
 	case "bystanders-stop":

@@ -15,11 +15,15 @@ import (
 // A client that is refused at once would otherwise spin.
 const pauseAfterError = 50 * time.Millisecond
 
+// The start of a flood passes as it would directly, so it is reported separately.
+const firstBurst = 2 * time.Second
+
 type flood struct {
 	Kind                      string
 	Endpoints                 []string
 	Rest                      bool
 	InFlight, Rate            int
+	Connections, Directories  int // of gRPC to each endpoint, and of the written keys; 0 is 1
 	DeadlineMs, Retries       int
 	Keys, ValueBytes, Results int
 	User, Password            string
@@ -38,6 +42,7 @@ type neighbor struct {
 
 	sync.Mutex
 	latencies []time.Duration // of successful calls, with their retries
+	later     int             // successful calls that ended after the first burst
 	errors    map[string]int
 	wrong     []string
 }
@@ -59,6 +64,9 @@ func (n *neighbor) record(latency time.Duration, err error) {
 	switch {
 	case err == nil:
 		n.latencies = append(n.latencies, latency)
+		if time.Since(n.began) > firstBurst {
+			n.later++
+		}
 	case errors.Is(err, errWrongAnswer):
 		n.wrong = append(n.wrong, err.Error())
 	default:
@@ -114,9 +122,23 @@ func (n *neighbor) stop() object {
 	n.Lock()
 	defer n.Unlock()
 	result := object{"seconds": time.Since(n.began).Seconds(), "successes": len(n.latencies), "errors": n.errors,
-		"median_s": quantile(n.latencies, 0.5), "wrong": append([]string{}, n.wrong...)}
+		"later_successes": n.later, "median_s": quantile(n.latencies, 0.5), "wrong": append([]string{}, n.wrong...)}
 	n.errors = map[string]int{}
 	return result
+}
+
+// work makes InFlight calls, at once or at the Rate, and returns when all have ended.
+func (n *neighbor) work() object {
+	var calls sync.WaitGroup
+	n.began, n.cancel, n.latencies = time.Now(), func() {}, nil
+	for index := range n.InFlight {
+		if n.Rate > 0 {
+			time.Sleep(time.Until(n.began.Add(time.Duration(index) * time.Second / time.Duration(n.Rate))))
+		}
+		calls.Go(func() { n.call(context.Background()) })
+	}
+	calls.Wait()
+	return n.stop()
 }
 
 // awaitRecovery returns the seconds until a small write and a read have succeeded within a second, or nil.
@@ -166,6 +188,8 @@ func controlNeighbor(r request) (_ any, err error) {
 		return true, nil
 	case "neighbor-stop":
 		return n.stop(), nil
+	case "neighbor-work":
+		return n.work(), nil
 	case "neighbor-recover":
 		return n.awaitRecovery(time.Duration(r.Limit) * time.Second), nil
 	case "neighbor-call":

@@ -16,6 +16,7 @@ const (
 	listedPrefix  = "/neighbor/listed/"
 	writtenPrefix = "/neighbor/written/"
 	writtenKeys   = 1000
+	listedLease   = 1 // of the keys, if the load lists a lease
 )
 
 func listedKey(index int) []byte { return fmt.Appendf(nil, "%s%06d", listedPrefix, index) }
@@ -28,12 +29,20 @@ func fill(f flood) (revision int64, _ error) {
 	if err != nil {
 		return 0, err
 	}
+	var lease int64
+	if f.Kind == "lease-keys" {
+		lease = listedLease
+		grant := &pb.LeaseGrantRequest{ID: lease, TTL: 3600}
+		if err := members.invoke(context.Background(), 0, grantMethod, grant, &pb.LeaseGrantResponse{}); err != nil {
+			return 0, err
+		}
+	}
 	for index := 0; index < f.Keys; {
 		txn := &pb.TxnRequest{}
 		for ; index < f.Keys && len(txn.Success) < min(txnOps, txnBytes/f.ValueBytes); index++ {
 			// The order of the values differs from that of the keys, so that sorting takes work.
 			value := fmt.Appendf(nil, "%-*d", f.ValueBytes, uint32(index)*2654435761)
-			put := &pb.PutRequest{Key: listedKey(index), Value: value}
+			put := &pb.PutRequest{Key: listedKey(index), Value: value, Lease: lease}
 			txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
 		}
 		response := &pb.TxnResponse{}
@@ -81,11 +90,32 @@ func (n *neighbor) failToLogIn(ctx context.Context, number int64) error {
 	return err
 }
 
+// takeLock joins the queue of a lock that nobody else wants, and asks for its holder, as concurrency.Mutex does.
+func (n *neighbor) takeLock(ctx context.Context, number int64) error {
+	prefix := fmt.Sprintf("/neighbor/locks/name%d/", number)
+	holder := &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), Limit: 1,
+		SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_ASCEND}
+	txn := &pb.TxnRequest{Success: []*pb.RequestOp{
+		{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(prefix + "me")}}},
+		{Request: &pb.RequestOp_RequestRange{RequestRange: holder}}}}
+	return n.invoke(ctx, number, txnMethod, txn, &pb.TxnResponse{})
+}
+
 func (n *neighbor) send(ctx context.Context, number int64) error {
 	switch n.Kind {
 	case "put", "watch":
 		put := &pb.PutRequest{Key: fmt.Append(nil, writtenPrefix, number%writtenKeys), Value: n.value}
+		if n.Directories > 1 {
+			put.Key = fmt.Appendf(nil, "/neighbor%d/key", number%int64(n.Directories))
+		}
 		return n.invoke(ctx, number, putMethod, put, &pb.PutResponse{})
+	case "lock":
+		return n.takeLock(ctx, number)
+	case "lease-keys":
+		request := &pb.LeaseTimeToLiveRequest{ID: listedLease, Keys: true}
+		return n.invoke(ctx, number, leaseMethod, request, &pb.LeaseTimeToLiveResponse{})
+	case "hash":
+		return n.invoke(ctx, number, hashMethod, &pb.HashKVRequest{}, &pb.HashKVResponse{})
 	case "login":
 		response := &pb.AuthenticateResponse{}
 		err := n.invoke(ctx, number, loginMethod, &pb.AuthenticateRequest{Name: n.User, Password: n.Password}, response)

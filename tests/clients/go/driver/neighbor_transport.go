@@ -9,6 +9,8 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"slices"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -30,6 +32,9 @@ var (
 	rangeMethod = method{"/etcdserverpb.KV/Range", "kv/range"}
 	txnMethod   = method{"/etcdserverpb.KV/Txn", "kv/txn"}
 	loginMethod = method{"/etcdserverpb.Auth/Authenticate", "auth/authenticate"}
+	grantMethod = method{"/etcdserverpb.Lease/LeaseGrant", "lease/grant"}
+	leaseMethod = method{"/etcdserverpb.Lease/LeaseTimeToLive", "lease/timetolive"}
+	hashMethod  = method{"/etcdserverpb.Maintenance/HashKV", "maintenance/hashkv"}
 )
 
 // A transport sends each request to the endpoint that its number selects.
@@ -49,8 +54,11 @@ func connect(f flood) (transport, error) {
 		// Otherwise gRPC would accept up to 16 MB for each unread stream.
 		options = append(options, grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(16<<20))
 	}
-	for _, endpoint := range f.Endpoints {
-		connection, err := grpc.NewClient("passthrough:///"+endpoint, options...)
+	for _, endpoint := range slices.Repeat(f.Endpoints, max(f.Connections, 1)) {
+		if !strings.HasPrefix(endpoint, "unix:") {
+			endpoint = "passthrough:///" + endpoint
+		}
+		connection, err := grpc.NewClient(endpoint, options...)
 		if err != nil {
 			return nil, err
 		}
