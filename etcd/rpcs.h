@@ -41,6 +41,9 @@ enum class Work : uint8_t {
   kKeyWrite,
   kTransaction,
   kOtherRead,
+  kLeaseRead,  // it may list the lease's keys
+  kOtherList,
+  kScan,  // of the whole store
   kOtherWrite,
   kLogin,
 };

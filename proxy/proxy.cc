@@ -1,6 +1,5 @@
 #include "proxy/proxy.h"
 
-#include <chrono>
 #include <csignal>
 #include <string>
 
@@ -19,8 +18,6 @@
 
 namespace gatehouse::proxy {
 
-constexpr uint64_t kDayUs = uint64_t{24} * 60 * 60 * 1'000'000;
-
 Status run(Options options, const std::function<ParsedOptions()>& parse,
            upgrade::Inheritance& inheritance, const log::Logger& logger) {
   if (!options.data_dir_given) {
@@ -29,9 +26,6 @@ Status run(Options options, const std::function<ParsedOptions()>& parse,
   client_memory::configure(
       client_memory::bounds_for(env::available_memory_bytes(), options.response_memory_bytes));
   loop::EventLoop loop;
-  const auto time_of_day = std::chrono::system_clock::now().time_since_epoch();
-  options.clock_offset_us =
-      time_of_day / std::chrono::microseconds(1) % kDayUs + kDayUs - loop.now_us() % kDayUs;
   env::DiskFileSystem files;
   Node node(loop, options, files, inheritance, logger);
   metrics::Registry& registry = node.registry();

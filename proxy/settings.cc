@@ -74,7 +74,6 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   route.upstream.max_calls = destination.max_requests_per_member;
   route.upstream.outage_wait_ms = ms(destination.outage_wait);
   route.upstream.namespace_bytes = destination.key_namespace.size();
-  route.upstream.clock_offset_us = options.clock_offset_us;
   route.connection = connection_options(destination);
   route.services.limits = {destination.max_send_bytes, destination.max_recv_bytes};
   route.services.advertise_client_url = destination.advertise_client_url;

@@ -15,7 +15,9 @@
 namespace gatehouse::env {
 
 struct PeerInfo {
-  std::string address;  // "127.0.0.1:51234", "[::1]:51234", "unix:/path" or "@" for an unnamed peer
+  // "127.0.0.1:51234", "[::1]:51234" or "unix:/path". The unnamed peer of a Unix socket is "unix:#"
+  // and a number that is unique in this process.
+  std::string address;
   bool tls = false;
   std::string alpn;                     // "h2", "http/1.1" or "" when none was agreed on
   bool certificate_verified = false;    // the peer proved a certificate that our CA file accepts

@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <atomic>
 #include <cerrno>
 #include <optional>
 
@@ -74,6 +75,9 @@ Result<std::unique_ptr<Socket>> Socket::adopt(EventLoop& loop, UniqueFd fd) {
   if (storage.ss_family == AF_UNIX) {
     check_uv(uv_pipe_init(uv_loop_of(loop), &handle->pipe, 0), "uv_pipe_init");
     result = uv_pipe_open(&handle->pipe, fd.get());
+    // Nearly all peers are unnamed, and their connections must be told apart.
+    static std::atomic<uint64_t> connections{0};
+    if (peer.address == "@") peer.address = "unix:#" + std::to_string(++connections);
     ucred owner{};
     bytes = sizeof(owner);
     if (getsockopt(fd.get(), SOL_SOCKET, SO_PEERCRED, &owner, &bytes) == 0) {

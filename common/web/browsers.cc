@@ -23,8 +23,7 @@ bool is_loopback_peer(const std::string& address) {
 
 // Unix sockets are of this host; a peer without an address is in memory.
 bool is_local(const std::string& address) {
-  return is_loopback_peer(address) || address.starts_with("unix:") || address == "@" ||
-         address.empty();
+  return is_loopback_peer(address) || address.starts_with("unix:") || address.empty();
 }
 
 bool is_forwarded(const http::RequestHead& head) {

@@ -20,9 +20,13 @@ inline constexpr std::string_view kForPermission = "permission check";
 inline constexpr std::string_view kForGets = "shared gets";
 inline constexpr std::string_view kForProxy = "proxy";
 
-// The path of a socket may hold bytes that a header cannot.
+// The name of a client's connection. The path of a socket is left out, because it may hold
+// bytes that a header cannot.
 inline std::string_view client_name(std::string_view address) {
-  return address.starts_with("unix") || address.starts_with('@') ? "unix" : address;
+  constexpr std::string_view kUnnamed = "unix:#";
+  const bool numbered = address.starts_with(kUnnamed) &&
+                        address.find_first_not_of("0123456789", kUnnamed.size()) == address.npos;
+  return address.starts_with("unix") && !numbered ? "unix" : address;
 }
 
 // A copy of the client's metadata with its address, in place of any that it claimed, and without a

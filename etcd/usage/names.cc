@@ -21,7 +21,7 @@ std::string_view traffic_prefix(std::string_view key) {
 std::string printable(std::string_view bytes) { return escape_for_terminal(bytes, "\\\t\n"); }
 
 HostAndPort split_address(std::string_view address) {
-  if (address == "@" || address.starts_with("unix")) return {"unix"};
+  if (address.starts_with("unix")) return {"unix"};
   const size_t colon = address.rfind(':');
   HostAndPort parts{address.substr(0, colon)};
   if (colon != std::string_view::npos) {

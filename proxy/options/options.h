@@ -160,10 +160,6 @@ struct Options : Destination {
   usage::AuditOptions audit;
   log::Options log;        // of --log-level, --log-format, --log-outputs, --debug
 
-  // Not a setting: the time of day less the loops' monotonic clock. It lets the queues of all hosts
-  // measure the members at the same instants (proxy/queue/window.h).
-  uint64_t clock_offset_us = 0;
-
   // For the log: every option with its value, and what was odd.
   std::vector<std::pair<std::string, std::string>> effective;
   std::vector<std::string> warnings;

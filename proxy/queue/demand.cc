@@ -34,6 +34,13 @@ std::string_view bytes_field(std::string_view message, uint32_t number) {
   return {};
 }
 
+bool asks_for_keys(std::string_view time_to_live) {
+  for (codec::ProtoFields field(time_to_live); field.next();) {
+    if (field.number() == fields::LeaseTimeToLiveRequest::kKeys) return field.int64() != 0;
+  }
+  return false;
+}
+
 void Operations::add_read(std::string_view message, uint32_t key_field, uint32_t end_field) {
   if (lists) return;
   lists = !bytes_field(message, end_field).empty();
@@ -111,9 +118,16 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
       CHECK_MSG(false, "an exempt call is not queued");
       break;
     case etcd::Work::kLogin:
-      return {Kind::kLogin, 0, kUnknownWeight};
+      return {Kind::kLogin, 0, kLoginWeight};
     case etcd::Work::kOtherRead:
       return {Kind::kRead, hash(rpc.path), weight};
+    case etcd::Work::kLeaseRead:
+      if (!asks_for_keys(request)) return {Kind::kRead, hash(rpc.path), weight};
+      [[fallthrough]];
+    case etcd::Work::kOtherList:
+      return {Kind::kList, hash(rpc.path), kListWeight};
+    case etcd::Work::kScan:
+      return {Kind::kList, hash(rpc.path), kScanWeight};
     case etcd::Work::kOtherWrite:
       return {Kind::kWrite, hash(rpc.path), weight};
     case etcd::Work::kKeyRead:
@@ -127,16 +141,11 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
       break;
   }
   const std::string_view key = found.key.substr(std::min(namespace_bytes, found.key.size()));
-  // A small write must not take turns with uploads, nor a lock's transaction with plain lists.
-  constexpr uint32_t kMaxMediumWeight = 64;
-  const size_t cost = (weight > kMaxSmallWeight ? 1U : 0U) + (weight > kMaxMediumWeight ? 1U : 0U) +
-                      (found.writes ? 4U : 0U);
-  const Kind kind = found.lists ? Kind::kList : (found.writes ? Kind::kWrite : Kind::kRead);
-  return {
-      .kind = kind,
-      .space = hash(directory_of(key, 2)) + cost,
-      .weight = found.lists ? std::max(weight, found.sorts ? kSortWeight : kUnknownWeight) : weight,
-      .region = hash(directory_of(key, 1)) + cost};
+  const size_t directory = hash(directory_of(key, 2));
+  // The range of a writing transaction is usually that of a lock, which has a few keys.
+  if (found.writes) return {Kind::kWrite, directory, weight};
+  if (!found.lists) return {Kind::kRead, directory, weight};
+  return {Kind::kList, directory, std::max(weight, found.sorts ? kScanWeight : kListWeight)};
 }
 
 }  // namespace gatehouse::queue

@@ -19,25 +19,24 @@ std::string_view name_of(Kind kind);  // "read", "list", "write", "login"
 inline constexpr size_t kUnitBytes = 512;
 inline constexpr uint32_t kMaxSmallWeight = 4;
 // A list or a login can cost a member any amount of time or memory.
-inline constexpr uint32_t kUnknownWeight = 512;
-// To sort a list, a member loads its whole range, whatever the limit.
-inline constexpr uint32_t kSortWeight = 4 * kUnknownWeight;
+inline constexpr uint32_t kListWeight = 128;
+inline constexpr uint32_t kLoginWeight = 4 * kListWeight;
+// To sort a list, a member loads its whole range, whatever the limit. To hash the store, it reads
+// all of it.
+inline constexpr uint32_t kScanWeight = 4 * kListWeight;
 
 constexpr uint32_t weight_of(size_t bytes) { return static_cast<uint32_t>(1 + bytes / kUnitBytes); }
 
 struct Demand {
   Kind kind = Kind::kRead;
-  // A hash of the first two directories of the request's first key, and of its rough cost.
-  // Applications keep their keys in different directories, so this tells them apart however many
-  // connections they use.
-  size_t space = 0;
+  // A hash of the directory of the request's first key, at a depth of two. Applications keep their
+  // keys in different directories, so this tells them apart however many connections they use.
+  size_t directory = 0;
   uint32_t weight = 1;
-  // The same with only the first directory.
-  size_t region = space;
 };
 
-// The directory that Demand::space stands for: the first `depth` names of the key, up to the first
-// one that begins with a digit. "/app/17/state" is in "/app/" at any depth.
+// The first `depth` names of the key, up to the first one that begins with a digit. "/app/17/state"
+// is in "/app/" at any depth.
 std::string_view directory_of(std::string_view key, size_t depth);
 
 // `rpc.work` is not kExempt. The first `namespace_bytes` of each key are the same for all clients.

@@ -6,120 +6,79 @@
 #include "common/base/check.h"
 
 namespace gatehouse::queue {
+namespace {
+
+// So that the first bursts of twenty hosts take the members only a few seconds.
+constexpr uint32_t kMinLargeWeight = 32;
+
+size_t hash_of(std::string_view client) { return std::hash<std::string_view>()(client); }
+
+}  // namespace
 
 bool FairQueue::enter(Ticket& ticket, const Demand& demand, std::string_view client,
                       uint64_t deadline_us, uint64_t now_us) {
   CHECK(!ticket.entered());
-  const size_t costly_client =
-      demand.weight > kMaxSmallWeight ? std::hash<std::string_view>()(client) : 0;
-  Slot& slot = slot_for(demand, costly_client);
-  slot.costly_client = costly_client;
-  slot.used_us = now_us;
-  Group* const group = slot.group.get();
-  ticket.group_ = group;
-  ticket.client_name_ = client;
+  const bool large_write = demand.kind == Kind::kWrite && demand.weight > kMaxSmallWeight;
+  ticket.lane_ = &lanes_[large_write ? kKindCount : static_cast<size_t>(demand.kind)];
+  ticket.client_ = client;
   ticket.kind_ = demand.kind;
-  ticket.weight_ = demand.weight;
+  ticket.place_ = {.connection = hash_of(client),
+                   .directory = demand.directory,
+                   .weight = std::max(demand.weight, large_write ? kMinLargeWeight : 0)};
   ticket.deadline_us_ = deadline_us;
   ticket.entered_us_ = now_us;
-  ticket.round_ = 0;
-  if (group->enter(ticket, now_us)) return true;
-  if (std::ranges::count(backlogged_, group) == 0) backlogged_.push_back(group);
-  return false;
-}
-
-FairQueue::Slot& FairQueue::slot_for(const Demand& demand, size_t costly_client) {
-  Slots& slots = slots_[static_cast<size_t>(demand.kind)];
-  const auto own = std::ranges::find(slots, demand.space, &Slot::space);
-  if (own != slots.end() && !own->group->idle()) return *own;
-
-  struct Busy {
-    size_t count = 0;
-    Slot* lightest = nullptr;
-    void add(Slot& slot) {
-      if (count++ == 0 || slot.group->calls() < lightest->group->calls()) lightest = &slot;
-    }
-  };
-  Busy all;
-  Busy of_client;
-  Busy of_region;
-  Slot* unused = nullptr;
-  for (Slot& slot : slots) {
-    if (slot.group->idle()) {
-      if (unused == nullptr || slot.used_us < unused->used_us) unused = &slot;
-      continue;
-    }
-    all.add(slot);
-    if (costly_client != 0 && slot.costly_client == costly_client) of_client.add(slot);
-    if (slot.region == demand.region) of_region.add(slot);
-  }
-  if (of_client.count >= kGroupsPerClient) return *of_client.lightest;
-  if (of_region.count >= kGroupsPerRegion) return *of_region.lightest;
-  if (own != slots.end()) return *own;
-  if (slots.size() < kGroupsPerKind) {
-    return slots.emplace_back(
-        Slot{demand.space, demand.region, std::make_unique<Group>(members_, demand.kind)});
-  }
-  CHECK(unused != nullptr || all.lightest != nullptr);
-  if (unused == nullptr) return *all.lightest;
-  unused->region = demand.region;
-  unused->space = demand.space;
-  unused->group->forget_costs();
-  return *unused;
+  return ticket.lane_->enter(ticket, now_us);
 }
 
 Ticket* FairQueue::next(uint64_t now_us) {
-  for (Group* group : backlogged_) {
-    if (Ticket* const ticket = group->next(now_us)) return ticket;
+  for (Lane& lane : lanes_) {
+    if (Ticket* const ticket = lane.next(now_us)) return ticket;
   }
-  std::erase_if(backlogged_, [](const Group* group) { return group->turns().empty(); });
   return nullptr;
-}
-
-bool FairQueue::may_exceed(Ticket& ticket, size_t limit) {
-  CHECK(!ticket.waiting() && !ticket.excess_);
-  if (ticket.state_ != Ticket::State::kPlaced) return true;  // it has been delayed since its turn
-  if (ticket.group_->excess() == kMaxExcess) return false;
-  const size_t light = std::min(limit, kMaxExcess);
-  size_t calls = 0;  // including this one
-  for (const Slots& slots : slots_) {
-    for (const Slot& slot : slots) calls += slot.group->calls_of(ticket.client_name_, light + 1);
-    if (calls > light) return false;
-  }
-  ticket.group_->add_excess(ticket);
-  return true;
 }
 
 bool FairQueue::is_in_long_line(const Ticket& ticket) {
   constexpr size_t kFewCalls = 128;
-  CHECK(ticket.state_ == Ticket::State::kWaiting);
-  return ticket.group_->turns().calls() > kFewCalls;
+  CHECK(ticket.waiting());
+  return ticket.lane_->turns().calls_beside(ticket.place_) > kFewCalls;
 }
 
 void FairQueue::on_progress(Ticket& ticket, uint64_t now_us) {
-  if (ticket.state_ == Ticket::State::kPlaced) ticket.group_->on_progress(ticket, now_us);
+  if (ticket.state_ == Ticket::State::kPlaced) ticket.lane_->on_progress(ticket, now_us);
 }
 
 void FairQueue::end(Ticket& ticket, Ending ending, size_t response_bytes, uint64_t now_us) {
   if (!ticket.entered()) return;
-  ticket.group_->end(ticket, ending, response_bytes, now_us);
+  ticket.lane_->end(ticket, ending, response_bytes, now_us);
   ticket.state_ = Ticket::State::kOutside;
 }
 
 void FairQueue::free_places() {
-  for (const Slots& slots : slots_) {
-    for (const Slot& slot : slots) slot.group->free_places();
-  }
+  for (Lane& lane : lanes_) lane.free_places();
+}
+
+void FairQueue::set_round_trip(uint64_t round_trip_us) {
+  for (Lane& lane : lanes_) lane.set_round_trip(round_trip_us);
+}
+
+void FairQueue::set_probe_delay(uint64_t delay_us) {
+  constexpr uint64_t kSlowProbeUs = 200'000;
+  for (Lane& lane : lanes_) lane.set_starved(delay_us > kSlowProbeUs);
+}
+
+bool FairQueue::has_waiting() const {
+  return std::ranges::any_of(lanes_, [](const Lane& lane) { return !lane.turns().empty(); });
 }
 
 bool FairQueue::holds(std::string_view client) const {
-  return std::ranges::any_of(backlogged_,
-                             [client](const Group* each) { return each->turns().has(client); });
+  const size_t connection = hash_of(client);
+  return std::ranges::any_of(
+      lanes_, [connection](const Lane& lane) { return lane.turns().has(connection); });
 }
 
 std::vector<Backlog> FairQueue::backlogs(uint64_t now_us) const {
   std::vector<Backlog> backlogs;
-  for (const Group* group : backlogged_) group->turns().add_backlogs(backlogs, now_us);
+  for (const Lane& lane : lanes_) lane.turns().add_backlogs(backlogs, now_us);
   return backlogs;
 }
 

@@ -1,8 +1,8 @@
 // FairQueue: decides when the calls of clients are sent to the members.
 //
-// Calls of the same kind and space (demand.h) form a *group* with its own window (group.h). An
-// application that floods the cluster fills the windows of its groups, and waits. The others are in
-// other groups, and never wait for it.
+// Each kind of call has a lane (lane.h), and large writes have their own. A lane keeps only as much
+// work in flight as the members answer promptly. The rest waits here, where directories and
+// connections take turns, instead of in the members, where everybody would wait behind it.
 //
 // Pure: time comes in with each call, and nothing is called back. One thread at a time.
 #pragma once
@@ -10,28 +10,19 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <string_view>
 #include <vector>
 
 #include "proxy/queue/demand.h"
-#include "proxy/queue/group.h"
+#include "proxy/queue/lane.h"
 #include "proxy/queue/ticket.h"
 
 namespace gatehouse::queue {
 
 class FairQueue {
  public:
-  // This bounds the state and the first burst. While all are busy, other spaces join the lightest.
-  static constexpr size_t kGroupsPerKind = 16;
-  // A connection's lists and large writes get no more windows, however many spaces they are in.
-  static constexpr size_t kGroupsPerClient = 2;
-  // Nor does an application with countless subdirectories take all groups.
-  static constexpr size_t kGroupsPerRegion = 3;
   // While calls wait, next() must be called at least this often, and after each end().
   static constexpr uint64_t kPollMs = 50;
-  // See may_exceed().
-  static constexpr size_t kMaxExcess = 4;
 
   FairQueue() = default;
   FairQueue(const FairQueue&) = delete;
@@ -44,11 +35,7 @@ class FairQueue {
              uint64_t now_us);
   // A waiting call that may now be sent; null if there is none.
   Ticket* next(uint64_t now_us);
-  // For a call that may be sent, but finds every member at the operator's `limit` of calls. Returns
-  // true if it is so light that it should be sent anyway: its client has fewer than `limit` and fewer
-  // than kMaxExcess other calls in flight, and its group has fewer than kMaxExcess such exceptions.
-  bool may_exceed(Ticket& ticket, size_t limit);
-  // Of a call that has just begun to wait: many others of its group wait too.
+  // Of a call that has just begun to wait: many others of its directory wait too.
   static bool is_in_long_line(const Ticket& ticket);
   // A part of the call's response has arrived.
   static void on_progress(Ticket& ticket, uint64_t now_us);
@@ -58,34 +45,22 @@ class FairQueue {
   void free_places();
 
   // The time that a call spends on the link, which is no sign of load.
-  void set_round_trip(uint64_t round_trip_us) { members_.round_trip_us = round_trip_us; }
-  // The members have been seen to apply writes, so calls that time out are not just stalled.
-  void on_members_working(uint64_t now_us) { members_.working_us = now_us; }
+  void set_round_trip(uint64_t round_trip_us);
   // The delay of a trivial call at the fastest member. If it is long, lists and logins may have used
   // up the members' CPUs.
-  void set_probe_delay(uint64_t delay_us) { members_.probe_delay_us = delay_us; }
-  bool has_waiting() const { return !backlogged_.empty(); }
+  void set_probe_delay(uint64_t delay_us);
+  bool has_waiting() const;
   // Whether a call of this client is waiting for its turn.
   bool holds(std::string_view client) const;
 
-  // One for each client and group with waiting calls.
+  // One for each client and lane with waiting calls.
   std::vector<Backlog> backlogs(uint64_t now_us) const;
 
  private:
-  struct Slot {
-    size_t space;
-    size_t region;
-    std::unique_ptr<Group> group;
-    size_t costly_client = 0;  // a hash of the last call's client; 0 if that call was small
-    uint64_t used_us = 0;
-  };
-  using Slots = std::vector<Slot>;
-
-  Slot& slot_for(const Demand& demand, size_t costly_client);
-
-  std::array<Slots, kKindCount> slots_;
-  std::vector<Group*> backlogged_;  // includes all that have waiting calls
-  Members members_;
+  // In the order of Kind, and then the large writes.
+  std::array<Lane, kKindCount + 1> lanes_ = {Lane(Kind::kRead), Lane(Kind::kList),
+                                             Lane(Kind::kWrite), Lane(Kind::kLogin),
+                                             Lane(Kind::kWrite)};
 };
 
 }  // namespace gatehouse::queue

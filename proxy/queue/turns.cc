@@ -1,88 +1,114 @@
 #include "proxy/queue/turns.h"
 
 #include <algorithm>
-#include <string>
 
 #include "common/base/check.h"
 
 namespace gatehouse::queue {
 
-void Turns::add(Ticket& ticket) {
-  auto known = clients_.find(ticket.client_name_);
-  if (known == clients_.end()) {
-    const auto added = newcomers_.insert(newcomers_.end(), {std::string(ticket.client_name_), {}});
-    known = clients_.emplace(added->name, added).first;
+size_t Turns::calls_beside(const Place& place) const {
+  const Directory* const directory = directories_.find(place.directory);
+  return directory != nullptr ? directory->calls : 0;
+}
+
+size_t Turns::connections_beside(const Place& place) const {
+  const Directory* const directory = directories_.find(place.directory);
+  return directory != nullptr ? directory->connections.size() : 0;
+}
+
+Ticket* Turns::first_like(const Place& place) const {
+  const Directory* const directory = directories_.find(place.directory);
+  if (directory == nullptr) return nullptr;
+  const Calls* const calls = directory->connections.find(place.connection);
+  return calls != nullptr ? calls->front() : nullptr;
+}
+
+bool Turns::has(size_t connection) const {
+  return std::ranges::any_of(directories_.items(), [connection](const Directory& each) {
+    return each.connections.find(connection) != nullptr;
+  });
+}
+
+bool Turns::are_mostly_like(const Place& place) const {
+  const Directory* const own = directories_.find(place.directory);
+  size_t all = 0;
+  size_t like = 0;
+  for (const Directory& each : directories_.items()) {
+    all += each.calls;
+    if (&each == own) {
+      like += each.calls;
+    } else if (const Calls* const calls = each.connections.find(place.connection)) {
+      like += calls->size();
+    }
   }
-  ticket.client_ = known->second;
-  ticket.entry_ = ticket.client_->calls.insert(ticket.client_->calls.end(), &ticket);
-  ++calls_;
+  return 2 * like > all;
+}
+
+void Turns::add(Ticket& ticket) {
+  Directory& directory = directories_.find_or_add(ticket.place_.directory);
+  Calls& calls = directory.connections.find_or_add(ticket.place_.connection);
+  ticket.entry_ = calls.insert(calls.end(), &ticket);
+  ++directory.calls;
 }
 
 void Turns::remove(Ticket& ticket) {
-  --calls_;
-  ticket.client_->calls.erase(ticket.entry_);
-  if (!ticket.client_->calls.empty()) return;
-  clients_.erase(ticket.client_->name);
-  (ticket.client_->had_turn ? regulars_ : newcomers_).erase(ticket.client_);
+  Directory* const directory = directories_.find(ticket.place_.directory);
+  CHECK(directory != nullptr);
+  Calls* const calls = directory->connections.find(ticket.place_.connection);
+  CHECK(calls != nullptr);
+  calls->erase(ticket.entry_);
+  if (calls->empty()) directory->connections.erase(ticket.place_.connection);
+  if (--directory->calls == 0) directories_.erase(ticket.place_.directory);
 }
 
-Ticket& Turns::take(uint64_t now_us) {
-  Ticket& ticket = choose(now_us);
-  end_turn(/*served=*/true);
-  remove(ticket);
-  return ticket;
+// Passes over the connections that have only stale calls.
+Ticket& Turns::first(uint64_t now_us) {
+  constexpr size_t kMaxPassedOver = 256;  // bounds the work for one call
+  CHECK(!empty());
+  Directory& directory = directories_.front();
+  Ring<Calls>& connections = directory.connections;
+  for (size_t passed = 0; passed < std::min(connections.size(), kMaxPassedOver); ++passed) {
+    const Calls& calls = connections.front();
+    if (!directory.is_stale(*calls.front(), now_us)) return *calls.front();
+    if (!directory.is_stale(*calls.back(), now_us)) return *calls.back();
+    connections.rotate();
+  }
+  return *connections.front().back();
+}
+
+void Turns::end_turn() {
+  directories_.front().connections.rotate();
+  directories_.rotate();
 }
 
 void Turns::on_given_up(const Ticket& ticket, uint64_t now_us) {
-  gave_up_us_ = now_us;
-  patience_us_ = now_us - ticket.entered_us_;
+  Directory* const directory = directories_.find(ticket.place_.directory);
+  if (directory == nullptr) return;
+  directory->gave_up_us = now_us;
+  directory->patience_us = now_us - ticket.entered_us_;
 }
 
 void Turns::add_backlogs(std::vector<Backlog>& backlogs, uint64_t now_us) const {
-  for (const Line* each : {&regulars_, &newcomers_}) {
-    for (const Ticket::Client& client : *each) {
-      const Ticket& oldest = *client.calls.front();
-      backlogs.push_back(
-          {client.name, oldest.kind_, client.calls.size(), now_us - oldest.entered_us_});
+  std::unordered_map<size_t, size_t> rows;  // by connection
+  for (const Directory& directory : directories_.items()) {
+    for (const Calls& calls : directory.connections.items()) {
+      const Ticket& oldest = *calls.front();
+      const auto [row, added] = rows.try_emplace(oldest.place_.connection, backlogs.size());
+      if (added) backlogs.push_back({oldest.client_, oldest.kind_, 0, 0});
+      Backlog& backlog = backlogs[row->second];
+      backlog.calls += calls.size();
+      backlog.longest_wait_us = std::max(backlog.longest_wait_us, now_us - oldest.entered_us_);
     }
   }
 }
 
-Turns::Line& Turns::line() {
-  CHECK(!empty());
-  if (newcomers_.empty() || regulars_.empty()) return newcomers_.empty() ? regulars_ : newcomers_;
-  constexpr size_t kNewcomerWeight = 4;
-  const bool due = newcomer_turns_ * regulars_.size() < kNewcomerWeight * newcomers_.size();
-  return due ? newcomers_ : regulars_;
-}
-
-// Passes over the clients that have only stale calls.
-Ticket& Turns::choose(uint64_t now_us) {
-  constexpr size_t kMaxPassedOver = 256;  // bounds the work for one call
-  for (size_t passed = 0; passed < std::min(clients(), kMaxPassedOver); ++passed) {
-    const std::list<Ticket*>& calls = line().front().calls;
-    if (!is_stale(*calls.front(), now_us)) return *calls.front();
-    if (!is_stale(*calls.back(), now_us)) return *calls.back();
-    end_turn(/*served=*/false);
-  }
-  return *line().front().calls.back();
-}
-
 // A call without a deadline is assumed to be as patient as the last that was given up, until it has
 // proved otherwise.
-bool Turns::is_stale(const Ticket& ticket, uint64_t now_us) const {
-  if (now_us > gave_up_us_ + patience_us_) return false;
+bool Turns::Directory::is_stale(const Ticket& ticket, uint64_t now_us) const {
+  if (now_us > gave_up_us + patience_us) return false;
   const uint64_t waited_us = now_us - ticket.entered_us_;
   if (ticket.deadline_us_ != UINT64_MAX) return now_us + waited_us > ticket.deadline_us_;
-  return waited_us > patience_us_ / 2 && waited_us < patience_us_ * 5 / 4;
-}
-
-void Turns::end_turn(bool served) {
-  Line& current = line();
-  newcomer_turns_ = &current == &newcomers_ ? newcomer_turns_ + 1 : 0;
-  if (served) current.front().had_turn = true;
-  Line& next = served ? regulars_ : current;
-  next.splice(next.end(), current, current.begin());
+  return waited_us > patience_us / 2 && waited_us < patience_us * 5 / 4;
 }
 
 }  // namespace gatehouse::queue

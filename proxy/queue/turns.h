@@ -1,10 +1,10 @@
-// Turns: the waiting calls of one group, and the order in which they are sent.
+// Turns: the waiting calls of one lane, and the order in which they are sent.
 //
-// Clients take turns. Those that have had none since they began to wait get at least half of the turns, so
-// an occasional call is not held up by hundreds of connections that always have a backlog.
+// Turns go round the directories, and within each directory round the connections.
 //
-// A client's calls are sent in order, unless clients give up calls. Then the oldest would be sent
-// just in time to be abandoned too, so calls that have used half of their time go last.
+// A connection's calls are sent in order, unless the directory's clients give up calls. Then the
+// oldest would be sent just in time to be abandoned too, so calls that have used half of their time
+// go last.
 //
 // Pure: time comes in with each call. One thread at a time.
 #pragma once
@@ -22,37 +22,63 @@ namespace gatehouse::queue {
 
 class Turns {
  public:
-  bool empty() const { return calls_ == 0; }
-  size_t calls() const { return calls_; }
-  size_t clients() const { return clients_.size(); }
-  bool has(std::string_view client) const { return clients_.contains(client); }
+  bool empty() const { return directories_.empty(); }
+  // Of the directory of `place`.
+  size_t calls_beside(const Place& place) const;
+  size_t connections_beside(const Place& place) const;
+  // The oldest waiting call with the same directory and connection, or null.
+  Ticket* first_like(const Place& place) const;
+  bool has(size_t connection) const;
+  // Whether most waiting calls have its directory or its connection.
+  bool are_mostly_like(const Place& place) const;
 
   void add(Ticket& ticket);
   void remove(Ticket& ticket);
-  // The oldest call of the client whose turn it is. These two require a waiting call.
-  Ticket& first() { return *line().front().calls.front(); }
-  // Removes the call that is to be sent now, and ends its client's turn.
-  Ticket& take(uint64_t now_us);
-  // The call may have been waiting, or already sent.
+  // The call whose turn it is. These two require a waiting call.
+  Ticket& first(uint64_t now_us);
+  void end_turn();
+  // The call may be waiting, or may have been sent.
   void on_given_up(const Ticket& ticket, uint64_t now_us);
 
   void add_backlogs(std::vector<Backlog>& backlogs, uint64_t now_us) const;
 
  private:
-  using Line = std::list<Ticket::Client>;
+  // Items that take turns, and are found by a hash.
+  template <typename Item>
+  class Ring {
+   public:
+    bool empty() const { return items_.empty(); }
+    size_t size() const { return items_.size(); }
+    const std::list<Item>& items() const { return items_; }
+    Item& front() { return items_.front(); }
+    void rotate() { items_.splice(items_.end(), items_, items_.begin()); }
+    Item* find(size_t key) const {
+      const auto found = index_.find(key);
+      return found != index_.end() ? &*found->second : nullptr;
+    }
+    Item& find_or_add(size_t key) {
+      const auto [entry, added] = index_.try_emplace(key);
+      if (added) entry->second = items_.emplace(items_.end());
+      return *entry->second;
+    }
+    void erase(size_t key) { items_.erase(index_.extract(key).mapped()); }
 
-  Line& line();
-  Ticket& choose(uint64_t now_us);
-  bool is_stale(const Ticket& ticket, uint64_t now_us) const;
-  void end_turn(bool served);
+   private:
+    std::list<Item> items_;
+    std::unordered_map<size_t, typename std::list<Item>::iterator> index_;
+  };
 
-  Line newcomers_;
-  Line regulars_;
-  size_t newcomer_turns_ = 0;  // since the last turn of a regular
-  std::unordered_map<std::string_view, Line::iterator> clients_;
-  size_t calls_ = 0;
-  uint64_t gave_up_us_ = 0;   // when a client last gave up a call
-  uint64_t patience_us_ = 0;  // how long it had waited
+  using Calls = std::list<Ticket*>;
+  struct Directory {
+    Ring<Calls> connections;
+    size_t calls = 0;
+    uint64_t gave_up_us = 0;   // when a client last gave up a call
+    uint64_t patience_us = 0;  // how long it had waited
+
+    bool is_stale(const Ticket& ticket, uint64_t now_us) const;
+  };
+
+  Ring<Directory> directories_;
 };
 
 }  // namespace gatehouse::queue

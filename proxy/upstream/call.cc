@@ -179,7 +179,7 @@ void Call::dispatch() {
 Result<Endpoint*> Call::pick_first() {
   Result<Endpoint*> first = upstream_.pick_first(kind_, for_leader_);
   if (first.ok() || first.status().code() != StatusCode::kResourceExhausted) return first;
-  kind_.unlimited = upstream_.queue_.may_exceed(*this, upstream_.options_.max_calls);
+  kind_.unlimited = light();
   if (kind_.unlimited) return upstream_.pick_first(kind_, for_leader_);
   upstream_.metrics_.requests_refused.add();
   return first;
@@ -234,7 +234,7 @@ void Call::on_turn() {
   // If an outage has begun meanwhile, the call takes another turn after it.
   if (hold()) return leave_queue(queue::Ending::kOther);
   turn_ = Turn::kTaken;
-  urgent_ = false;
+  urgent_ = !bulk();
   waited_ = true;
   dispatch();
 }

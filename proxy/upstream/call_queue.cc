@@ -8,12 +8,8 @@ namespace gatehouse::upstream {
 
 using queue::FairQueue;
 
-CallQueue::CallQueue(env::Executor& executor, uint64_t clock_offset_us, log::Logger logger,
-                     const Metrics& metrics)
-    : executor_(executor),
-      clock_offset_us_(clock_offset_us),
-      logger_(std::move(logger)),
-      metrics_(metrics) {}
+CallQueue::CallQueue(env::Executor& executor, log::Logger logger, const Metrics& metrics)
+    : executor_(executor), logger_(std::move(logger)), metrics_(metrics) {}
 
 bool CallQueue::enter(Entry& entry, const queue::Demand& demand, std::string_view client,
                       std::optional<uint64_t> deadline_ms) {
@@ -70,13 +66,12 @@ void CallQueue::on_members(const Members& members) {
   const uint64_t delay_ms = members.probe_ms - std::min(members.round_trip_ms, members.probe_ms);
   queue_.set_probe_delay(1000 * (members.probe_ms == UINT64_MAX ? kUnansweredMs : delay_ms));
   if (members.term == 0) return;  // no member has reported
-  if (members.applied_index > members_.applied_index) queue_.on_members_working(now_us());
   // Writes that went to the former leader must not keep new ones from the next.
-  if (members_.term != 0 && members.term > members_.term) {
+  if (term_ != 0 && members.term > term_) {
     queue_.free_places();
     executor_.at_turn_end(*this);
   }
-  members_ = members;
+  term_ = members.term;
 }
 
 void CallQueue::describe(debug::Part& part) const {

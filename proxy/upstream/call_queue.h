@@ -34,19 +34,14 @@ class CallQueue final : private env::TurnEndHook {
   struct Members {
     uint64_t round_trip_ms = UINT64_MAX;
     uint64_t term = 0;
-    uint64_t applied_index = 0;
     uint64_t probe_ms = UINT64_MAX;  // of the fastest member that answers
   };
 
-  // Executor::now_us() plus `clock_offset_us` is the clock by which the windows drain.
-  CallQueue(env::Executor& executor, uint64_t clock_offset_us, log::Logger logger,
-            const Metrics& metrics);
+  CallQueue(env::Executor& executor, log::Logger logger, const Metrics& metrics);
 
   // Returns true if the call may be sent now. Either way, end() must follow.
   bool enter(Entry& entry, const queue::Demand& demand, std::string_view client,
              std::optional<uint64_t> deadline_ms);
-  // See FairQueue::may_exceed().
-  bool may_exceed(Entry& entry, size_t limit) { return queue_.may_exceed(entry, limit); }
   void on_progress(Entry& entry) { queue::FairQueue::on_progress(entry, now_us()); }
   // Does nothing if the call has not entered, or has ended.
   void end(Entry& entry, queue::Ending ending, size_t response_bytes);
@@ -60,17 +55,16 @@ class CallQueue final : private env::TurnEndHook {
   void describe(debug::Part& part) const;
 
  private:
-  uint64_t now_us() const { return executor_.now_us() + clock_offset_us_; }
+  uint64_t now_us() const { return executor_.now_us(); }
   void on_turn_end() override;
   void end_wait(const Entry& entry, uint64_t now_us);
   void poll();
 
   env::Executor& executor_;
-  const uint64_t clock_offset_us_;
   const log::Logger logger_;
   const Metrics& metrics_;
   queue::FairQueue queue_;
-  Members members_;
+  uint64_t term_ = 0;
   env::Timer poll_timer_{executor_, [this] { poll(); }};
 };
 

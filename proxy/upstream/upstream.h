@@ -81,7 +81,6 @@ struct Options {
   uint64_t probe_timeout_ms = 2000;  // for a member that has been answering promptly
   uint64_t outage_wait_ms = 15'000;  // see outage.h; 0: off. The proxy sets it from --outage-wait
   size_t namespace_bytes = 0;        // with which the keys of all clients begin
-  uint64_t clock_offset_us = 0;      // see CallQueue
   // Whether that address speaks TLS is part of it.
   std::function<rpc::SubchannelOptions(const std::string& address)> connection_for;
   NameLookups::DialerFor name_dialer_for = [](const std::string&) { return nullptr; };
@@ -294,7 +293,7 @@ class Upstream final : private env::TurnEndHook {
   Outage outage_{options_.outage_wait_ms};
   std::list<Call*> held_;
   HandBacks hand_backs_;
-  CallQueue queue_{executor_, options_.clock_offset_us, logger_, metrics_};
+  CallQueue queue_{executor_, logger_, metrics_};
   env::Timer follow_timer_{executor_, [this] { follow_list(); }};
   env::Timer first_choice_timer_{executor_, [this] { change_list([](EndpointList&) {}); }};
   std::function<void()> connection_listener_;

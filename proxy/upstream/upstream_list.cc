@@ -96,7 +96,6 @@ void Upstream::update_queue() {
     members.probe_ms = std::min(members.probe_ms, endpoint->status_took_ms());
     if (endpoint->status() == nullptr) continue;
     members.term = std::max(members.term, endpoint->term());
-    members.applied_index = std::max(members.applied_index, endpoint->status()->applied_index);
   }
   queue_.on_members(members);
 }

@@ -113,7 +113,7 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
     const auto take = [this](const std::vector<HeldClients::Row>& rows) {
       for (const HeldClients::Row& each : rows) {
         gatehousepb::HeldRow& row = held_.emplace_back();
-        row.set_client(each.client);
+        row.set_client(each.client.starts_with("unix") ? "unix" : each.client);
         row.set_kind(std::string(queue::name_of(each.kind)));
         row.set_calls(each.calls);
         row.set_longest_wait_ms(each.longest_wait_us / 1000);

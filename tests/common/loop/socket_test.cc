@@ -74,7 +74,7 @@ TEST_P(SocketPair, CarriesBytesBothWaysAndKnowsItsPeer) {
   a_->start(sink_a_);
   b_->start(sink_b_);
   EXPECT_EQ(b_->peer().address, address_);
-  EXPECT_EQ(a_->peer().address.substr(0, 1), is_unix() ? "@" : address_.substr(0, 1));
+  EXPECT_EQ(a_->peer().address.substr(0, 1), is_unix() ? "u" : address_.substr(0, 1));
   a_->write("hello ");
   a_->write("");
   a_->write("there");

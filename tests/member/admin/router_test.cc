@@ -324,7 +324,7 @@ TEST_F(RouterTest, DebugPages) {
     EXPECT_EQ(get("/debug/one").substr(0, 3), "403") << client;
     EXPECT_EQ(get("/debug/").substr(0, 3), "403") << client;
   }
-  for (const char* client : {"127.0.0.2:1", "[::1]:1", "unix:/run/x", "@"}) {
+  for (const char* client : {"127.0.0.2:1", "[::1]:1", "unix:/run/x", "unix:#1"}) {
     client_ = client;
     EXPECT_EQ(get("/debug/one").substr(0, 3), "200") << client;
   }

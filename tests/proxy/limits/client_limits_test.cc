@@ -43,11 +43,11 @@ TEST_F(ClientLimitsTest, UnixSocketsAreNotLimited) {
   ClientLimits limits({.max_connections = 1, .max_requests_per_second = 1}, registry_,
                       log::Logger());
   for (int i = 0; i < 3; ++i) {
-    EXPECT_TRUE(limits.admit(from("@")));
+    EXPECT_TRUE(limits.admit(from("unix:#1")));
     EXPECT_TRUE(limits.admit(from("unix:/run/a:b")));
-    EXPECT_TRUE(limits.admit_request(from("@"), kPut, 0));
+    EXPECT_TRUE(limits.admit_request(from("unix:#1"), kPut, 0));
   }
-  limits.ended(from("@"));
+  limits.ended(from("unix:#1"));
 }
 
 TEST_F(ClientLimitsTest, ASecondsWorthMayComeAtOnceThenItIsTheRate) {

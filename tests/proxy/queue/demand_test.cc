@@ -36,16 +36,13 @@ TEST(Demand, WritesWeighTheirSizeAndAreToldApartByDirectory) {
   EXPECT_EQ(put("/a/k").kind, Kind::kWrite);
   EXPECT_EQ(put("/a/k").weight, 1U);
   EXPECT_EQ(put("/a/k", 10'000).weight, 20U);
-  EXPECT_EQ(put("/a/b/k").space, put("/a/b/other/k").space);
-  EXPECT_NE(put("/a/b/k").space, put("/a/c/k").space);
-  EXPECT_EQ(put("/a/b/k").region, put("/a/c/k").region);
-  EXPECT_NE(put("/a/k").space, put("/a/k", 10'000).space);
-  EXPECT_NE(put("/a/k").region, put("/a/k", 10'000).region);
-  EXPECT_NE(put("/a/k").space, put("/b/k").space);
-  EXPECT_EQ(put("/team//a/k", 1, 6).space, put("/a/k").space);
+  EXPECT_EQ(put("/a/b/k").directory, put("/a/b/other/k").directory);
+  EXPECT_NE(put("/a/b/k").directory, put("/a/c/k").directory);
+  EXPECT_NE(put("/a/k").directory, put("/b/k").directory);
+  EXPECT_EQ(put("/team//a/k", 1, 6).directory, put("/a/k").directory);
 }
 
-TEST(Demand, ARangeAnywhereInATransactionMakesItAList) {
+TEST(Demand, ARangeAnywhereInATransactionMakesItAListUnlessItWrites) {
   etcdserverpb::RangeRequest range;
   range.set_key("/big/");
   EXPECT_EQ(demand("KV/Range", range).kind, Kind::kRead);
@@ -58,16 +55,27 @@ TEST(Demand, ARangeAnywhereInATransactionMakesItAList) {
   range.set_range_end("/big0");
   const Demand list = demand("KV/Range", range);
   EXPECT_EQ(list.kind, Kind::kList);
-  EXPECT_EQ(list.weight, kUnknownWeight);
+  EXPECT_EQ(list.weight, kListWeight);
   *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_range() = range;
-  EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kList);
-  EXPECT_NE(demand("KV/Txn", txn).space, list.space) << "it writes too";
+  EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kWrite);
+  EXPECT_EQ(demand("KV/Txn", txn).weight, 1U);
   txn.clear_success();
-  EXPECT_EQ(demand("KV/Txn", txn).space, list.space);
+  EXPECT_EQ(demand("KV/Txn", txn).kind, Kind::kList);
+  EXPECT_EQ(demand("KV/Txn", txn).directory, list.directory);
   range.set_sort_target(etcdserverpb::RangeRequest::CREATE);
-  EXPECT_EQ(demand("KV/Range", range).weight, kUnknownWeight);
+  EXPECT_EQ(demand("KV/Range", range).weight, kListWeight);
   range.set_sort_target(etcdserverpb::RangeRequest::VALUE);
-  EXPECT_EQ(demand("KV/Range", range).weight, kSortWeight);
+  EXPECT_EQ(demand("KV/Range", range).weight, kScanWeight);
+}
+
+TEST(Demand, OtherCallsThatReadManyKeysAreLists) {
+  etcdserverpb::LeaseTimeToLiveRequest lease;
+  lease.set_id(7);
+  EXPECT_EQ(demand("Lease/LeaseTimeToLive", lease).kind, Kind::kRead);
+  lease.set_keys(true);
+  EXPECT_EQ(demand("Lease/LeaseTimeToLive", lease).kind, Kind::kList);
+  EXPECT_EQ(demand("Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest()).kind, Kind::kList);
+  EXPECT_EQ(demand("Maintenance/HashKV", etcdserverpb::HashKVRequest()).weight, kScanWeight);
 }
 
 TEST(Demand, RenewalsAndAdministrationAreExempt) {

@@ -10,8 +10,10 @@ namespace {
 
 constexpr Demand kSmallPut = {Kind::kWrite, 1, 1};
 constexpr Demand kLargePut = {Kind::kWrite, 1, weight_of(4000)};
-constexpr Demand kList = {Kind::kList, 1, kUnknownWeight};
-constexpr Demand kLogin = {Kind::kLogin, 0, kUnknownWeight};
+constexpr Demand kList = {Kind::kList, 1, kListWeight};
+constexpr Demand kLogin = {Kind::kLogin, 0, kLoginWeight};
+// A first burst passes as it would directly. The targets apply after it.
+constexpr uint64_t kFirstBurstUs = 2 * kSecond;
 
 Application bystander(Demand demand = {Kind::kWrite, 2, 1}) {
   return {.demand = demand, .cost_us = 101, .interval_us = 100 * kMs, .timeout_us = 2 * kSecond};
@@ -43,9 +45,8 @@ TEST(QueueUnderLoad, APatientNeighborKeepsItsRateAndDelaysNobody) {
         const Application& other = simulation.add(bystander());
         simulation.run(12 * kSecond);
         EXPECT_GE(neighbor.successes.size(), 12 * kSecond / load.cost_us * 9 / 10);
-        // Every window keeps a call in flight even while it drains, so many of them may reach the
-        // delay that is considered harmful.
-        const uint64_t delay_us = shape.proxies <= 4 ? 100 * kMs : 400 * kMs;
+        // Several queues take each other's calls for base, and so reach the longest allowed delay.
+        const uint64_t delay_us = shape.proxies == 1 ? 100 * kMs : Limit::kOfWrites.max_us * 5 / 4;
         EXPECT_LE(other.latency_us(0.99, 6 * kSecond), round_trip_us + delay_us);
       }
     }
@@ -83,8 +84,8 @@ TEST(QueueUnderLoad, ClientsWithDeadlinesAndRetriesGetTheMembersCapacity) {
       later.from_us = 9 * kSecond;
       const Application& other = simulation.add(later);
       simulation.run(11 * kSecond);
-      EXPECT_GE(neighbor.successes_in(0, 8 * kSecond), 8 * 240 * 9 / 10);
-      EXPECT_LE(patient.latency_us(1), 3 * kSecond);
+      EXPECT_GE(neighbor.successes_in(kFirstBurstUs, 8 * kSecond), 6 * 240 * 9 / 10);
+      EXPECT_LE(patient.latency_us(1, kFirstBurstUs), 3 * kSecond);
       EXPECT_EQ(other.failures, 0U);
       EXPECT_LE(other.latency_us(1), 100 * kMs);
     }
@@ -112,8 +113,8 @@ TEST(QueueUnderLoad, ManyHostsThatBeginTogetherLeaveTimeForOthers) {
       Application patient = bystander();
       patient.timeout_us = kNever;
       const Application& other = simulation.add(patient);
-      simulation.run(12 * kSecond);
-      EXPECT_LE(other.latency_us(1), 3 * kSecond);
+      simulation.run(16 * kSecond);
+      EXPECT_LE(other.latency_us(1, 5 * kSecond), 3 * kSecond);
     }
   }
 }
@@ -129,7 +130,7 @@ TEST(QueueUnderLoad, AClientThatGivesUpAtOnceBuildsNoBacklog) {
     const Application& other = simulation.add(bystander());
     simulation.run(10 * kSecond);
     EXPECT_EQ(other.failures, 0U);
-    EXPECT_LE(other.latency_us(1), 250 * kMs);
+    EXPECT_LE(other.latency_us(1, kFirstBurstUs), 250 * kMs);
   }
 }
 
@@ -140,7 +141,7 @@ TEST(QueueUnderLoad, TheFirstBurstOfExpensiveCallsIsHeld) {
     const Application& neighbor = simulation.add(
         {.demand = demand, .cost_us = 60 * kMs, .concurrency = 200, .connections = 200});
     simulation.run(10 * kSecond);
-    EXPECT_LE(simulation.peak_at_member, 12U);
+    EXPECT_LE(simulation.peak_at_member, Limit::kCredit / kListWeight);
     EXPECT_GE(neighbor.successes.size(), 10 * kSecond * 2 / (60 * kMs) * 9 / 10);
   }
 }
@@ -163,7 +164,7 @@ TEST(QueueUnderLoad, VerySlowCallsUseAllOfALargeMember) {
   EXPECT_GE(client.successes_in(20 * kSecond, 60 * kSecond), 16 * 2 * 40 / 2);
 }
 
-TEST(QueueUnderLoad, ABurstOfSmallCallsTakesNoFurtherRoundTrips) {
+TEST(QueueUnderLoad, ABurstOfSmallCallsTakesAtMostOneMoreRoundTrip) {
   for (const Demand demand : {kSmallPut, kList}) {
     Simulation simulation;
     simulation.round_trip_us = 20 * kMs;
@@ -173,8 +174,9 @@ TEST(QueueUnderLoad, ABurstOfSmallCallsTakesNoFurtherRoundTrips) {
     const Application& second = simulation.add(burst);
     simulation.run(6 * kSecond);
     // The first answers show that these lists are small.
-    EXPECT_LE(first.latency_us(1), (demand.kind == Kind::kList ? 50 : 30) * kMs);
-    EXPECT_LE(second.latency_us(1), 30 * kMs);
+    const uint64_t allowed_us = (demand.kind == Kind::kList ? 50 : 30) * kMs;
+    EXPECT_LE(first.latency_us(1), allowed_us);
+    EXPECT_LE(second.latency_us(1), allowed_us);
   }
 }
 
@@ -221,6 +223,137 @@ TEST(QueueUnderLoad, ARivalThatConnectsDirectlyGainsLittle) {
         });
     EXPECT_GE(percent, 80U) << own << " calls beside " << rival;
   }
+}
+
+TEST(QueueUnderLoad, AnOrdinaryClientIsNotHeldWhileOthersDelayTheMember) {
+  Simulation simulation;
+  simulation.add(
+      {.demand = kSmallPut, .cost_us = 200, .concurrency = 7500, .proxies = 0, .from_us = kSecond});
+  const Application& writer = simulation.add(bystander());
+  const Application& lister = simulation.add(bystander(kList));
+  simulation.run(20 * kSecond);
+  EXPECT_EQ(writer.failures, 0U);
+  EXPECT_EQ(lister.failures, 0U);
+}
+
+TEST(QueueUnderLoad, SmallCallsDoNotWaitForUploadsInCountlessDirectories) {
+  Simulation simulation;
+  for (size_t directory = 10; directory < 310; ++directory) {
+    simulation.add({.demand = {Kind::kWrite, directory, weight_of(30'000)},
+                    .cost_us = 12 * kMs + directory % 30,
+                    .concurrency = 1});
+  }
+  const Application& other = simulation.add(bystander());
+  simulation.run(10 * kSecond);
+  EXPECT_LE(other.latency_us(1, kFirstBurstUs), kSecond) << "directly, it is 3.6 s";
+}
+
+TEST(QueueUnderLoad, ABystandersBurstDoesNotWaitForAFloodOfItsKind) {
+  for (const size_t connections : {1, 200}) {
+    Simulation simulation;
+    simulation.cores = 8;
+    simulation.add({.demand = kList,
+                    .cost_us = 900 * kMs,
+                    .response_bytes = 14'000'000,
+                    .concurrency = 200,
+                    .connections = connections});
+    const Application& other = simulation.add({.demand = {Kind::kList, 2, kListWeight},
+                                               .concurrency = 10,
+                                               .max_calls = 10,
+                                               .from_us = 10 * kSecond});
+    simulation.run(30 * kSecond);
+    EXPECT_LE(other.latency_us(1), 100 * kMs) << connections;
+  }
+}
+
+TEST(QueueUnderLoad, ImpatientListsOfManyHostsDoNotStarveTheMemberForLong) {
+  Simulation simulation;
+  simulation.cores = 2;
+  simulation.probes = true;
+  simulation.add({.demand = {Kind::kList, 1, kScanWeight},
+                  .cost_us = 100 * kMs,
+                  .concurrency = 500,
+                  .connections = 20,
+                  .proxies = 20,
+                  .timeout_us = kSecond});
+  Application patient = bystander();
+  patient.timeout_us = kNever;
+  const Application& other = simulation.add(patient);
+  simulation.run(60 * kSecond);
+  EXPECT_LE(other.latency_us(1, 20 * kSecond), 5 * kSecond);
+}
+
+TEST(QueueUnderLoad, ABystandersQuickListsDoNotLetAFloodOfLargeOnesPass) {
+  Simulation simulation;
+  simulation.cores = 32;
+  simulation.round_trip_us = 100 * kMs;
+  simulation.add(bystander({Kind::kList, 2, kListWeight}));
+  simulation.add({.demand = kList,
+                  .cost_us = kSecond,
+                  .response_bytes = 14'000'000,
+                  .concurrency = 200,
+                  .from_us = 2050 * kMs});
+  simulation.run(2500 * kMs);
+  EXPECT_LE(simulation.peak_at_member, 20U);
+}
+
+TEST(QueueUnderLoad, ABurstPassesAfterOneLongList) {
+  for (const size_t beside : {0, 1}) {
+    Simulation simulation;
+    simulation.cores = 4;
+    simulation.round_trip_us = 100 * kMs;
+    simulation.add({.demand = kList,
+                    .cost_us = 2 * kSecond,
+                    .response_bytes = 14'000'000,
+                    .concurrency = 1,
+                    .max_calls = 1});
+    simulation.add({.demand = kList, .concurrency = 3 * beside});
+    const Application& burst = simulation.add({.demand = kList,
+                                               .cost_us = 5,
+                                               .concurrency = 200,
+                                               .max_calls = 200,
+                                               .from_us = 5 * kSecond});
+    simulation.run(7 * kSecond);
+    EXPECT_LE(burst.latency_us(1), 250 * kMs) << beside;
+  }
+}
+
+TEST(QueueUnderLoad, AFirstBurstOnASlowDiskIsNotLate) {
+  const size_t percent =
+      percent_of_direct_rate({.demand = kSmallPut, .cost_us = 10, .concurrency = 1000}, 0, kSecond,
+                             [](Simulation& simulation) { simulation.sync_us = 100 * kMs; });
+  EXPECT_GE(percent, 80U);
+}
+
+TEST(QueueUnderLoad, AConnectionForEachDirectoryIsNoWayAroundTheLimit) {
+  Simulation simulation;
+  for (size_t directory = 10; directory < 310; ++directory) {
+    simulation.add(
+        {.demand = {Kind::kWrite, directory, 8}, .cost_us = 4 * kMs + directory, .concurrency = 1});
+  }
+  const Application& other = simulation.add(bystander());
+  simulation.run(10 * kSecond);
+  EXPECT_LE(other.latency_us(1, kFirstBurstUs), 400 * kMs) << "directly, it is 1.2 s";
+}
+
+TEST(QueueUnderLoad, ListsThatAreLateEvenAloneStillUseTwoCores) {
+  const size_t percent = percent_of_direct_rate(
+      {.demand = kList, .cost_us = 2 * kSecond / 3, .response_bytes = 14'000'000, .concurrency = 8},
+      0, 60 * kSecond, [](Simulation& simulation) { simulation.cores = 2; });
+  EXPECT_GE(percent, 85U);
+}
+
+TEST(QueueUnderLoad, AClientThatGivesUpDoesNotTakeThePlacesOfAPatientOne) {
+  Simulation simulation;
+  simulation.add({.demand = kLargePut,
+                  .cost_us = 4001,
+                  .interval_us = 20 * kMs,
+                  .connections = 1000,
+                  .timeout_us = 30 * kMs});
+  const Application& patient =
+      simulation.add({.demand = kLargePut, .cost_us = 4 * kMs, .concurrency = 1000});
+  simulation.run(12 * kSecond);
+  EXPECT_GE(patient.successes_in(kFirstBurstUs, 12 * kSecond), 10 * 200 * 85 / 100U);
 }
 
 TEST(QueueUnderLoad, ASlowDiskIsNotOverload) {

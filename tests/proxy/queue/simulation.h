@@ -68,6 +68,7 @@ class Simulation {
   uint64_t sync_us = 0;
   uint64_t stall_from_us = 0;
   uint64_t stall_until_us = 0;
+  bool probes = false;  // the proxies learn once a second how long a call waits for a core
   size_t peak_at_member = 0;
 
   Application& add(Application application) {
@@ -114,8 +115,9 @@ class Simulation {
   }
 
   void poll() {
+    const uint64_t probe_delay_us = std::max(std::ranges::min(core_free_us_), now_us_) - now_us_;
     for (FairQueue& proxy : proxies_) {
-      if (now_us_ < stall_from_us || now_us_ >= stall_until_us) proxy.on_members_working(now_us_);
+      if (probes && now_us_ % kSecond == 0) proxy.set_probe_delay(probe_delay_us);
       release(proxy);
     }
     at(now_us_ + FairQueue::kPollMs * kMs, [this] { poll(); });
