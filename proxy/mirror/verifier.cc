@@ -129,10 +129,9 @@ void Verifier::compare(keys::Comparison::Method method, Caller caller) {
   // A watcher that is ahead of the store would skip the events that another history has in between.
   const int64_t revision = std::max(view->revision, mirror_.store.watched_from());
   keys::Comparison::Owner& owner = *this;
-  comparison_.emplace(
-      upstream_.executor(), owner,
-      reads_for(mirror_, upstream_, std::move(caller), proof_connection_),
-      keys::Comparison::Plan{method, mirror_.range(), {view->tree, revision}});
+  comparison_.emplace(upstream_.executor(), owner,
+                      reads_for(mirror_, upstream_, std::move(caller), proof_connection_),
+                      keys::Comparison::Plan{method, mirror_.range(), {view->tree, revision}});
 }
 
 bool Verifier::accepts_part(const etcd::ResponseHeader& header) {

@@ -77,11 +77,11 @@ def check_history(commit: str) -> None:
 def format_lines() -> int:
     command = [tool("clang-format-diff", CLANG), "-p1", "-style=file", "-binary", tool("clang-format", CLANG)]
     diff = git("diff", "-U0", "-M", "-l0", RELEASE, "--", *SOURCES)
-    done = subprocess.run(command, input=diff, capture_output=True, text=True, cwd=ROOT, check=True)
-    print(done.stdout)
+    done = subprocess.run(command, input=diff, capture_output=True, text=True, cwd=ROOT, check=False)
+    print(done.stdout, done.stderr, sep="")
     if done.stdout:
         print(f"To fix this, run: git diff -U0 {RELEASE} -- '*.cc' '*.h' | clang-format-diff-{CLANG} -p1 -i")
-    return 1 if done.stdout else 0
+    return 1 if done.stdout or done.returncode else 0
 
 
 def new_lines(since: str, patterns: Sequence[str] = SOURCES) -> dict[str, list[list[int]]]:
