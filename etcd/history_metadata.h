@@ -6,6 +6,9 @@
 
 namespace gatehouse::etcd {
 
+// In the initial metadata of a proxy's response to another proxy's own watch, with any value. The
+// members behind it can change unnoticed.
+inline constexpr std::string_view kThroughProxyKey = "gatehouse-through-proxy";
 // In a request, with any value: asks for the two keys below. Other servers ignore it.
 inline constexpr std::string_view kAskHistoryKey = "gatehouse-ask-history";
 // In the initial metadata of the response: encode_history().

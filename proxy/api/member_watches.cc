@@ -315,7 +315,7 @@ void MemberWatches::on_initial_metadata(const rpc::Metadata& metadata) {
       for_client.emplace_back(key, value);
     }
   }
-  if (!for_client.empty()) output_.send_initial_metadata(for_client);
+  if (!for_client.empty()) output_.send_initial_metadata(std::move(for_client));
 }
 
 void MemberWatches::note_history(std::string_view encoded) {

@@ -135,7 +135,7 @@ mirror::Facts RangeHandler::gather_facts(Mirror* mirror) {
   facts.condition = mirror->condition();
   facts.automatic = mirror->automatic();
   facts.can_reach = mirror->can_reach();
-  facts.relayed = mirror->relayed();
+  facts.through_proxy = mirror->through_proxy();
   facts.overdue = mirror->overdue(now_ms);
   facts.unconfirmed = age_ms > kOldMs;
   // A borrowed mirror has no credentials for a check while it is not read.

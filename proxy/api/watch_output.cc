@@ -3,14 +3,20 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "etcd/history_metadata.h"
+#include "etcd/usage/forwarded.h"
 
 namespace gatehouse::proxy::api {
 
 WatchOutput::WatchOutput(rpc::ServerCall& call, UniqueFunction<void()> on_free)
     : call_(call), free_timer_(call.executor(), std::move(on_free)) {}
 
-void WatchOutput::send_initial_metadata(const rpc::Metadata& metadata) {
-  if (!std::exchange(began_, true)) call_.send_initial_metadata(metadata);
+void WatchOutput::send_initial_metadata(rpc::Metadata metadata) {
+  if (std::exchange(began_, true)) return;
+  if (rpc::find(call_.metadata(), usage::kPurpose)) {
+    metadata.emplace_back(etcd::kThroughProxyKey, "true");
+  }
+  if (!metadata.empty()) call_.send_initial_metadata(metadata);
 }
 
 void WatchOutput::finish(const Status& status, const rpc::Metadata& trailing) {
@@ -18,7 +24,7 @@ void WatchOutput::finish(const Status& status, const rpc::Metadata& trailing) {
 }
 
 void WatchOutput::send(std::string_view response) {
-  began_ = true;
+  send_initial_metadata({});
   if (!busy()) return call_.send(response);
   deferred_.emplace_back(response);
 }
@@ -41,7 +47,7 @@ void WatchOutput::resume() {
 
 void WatchOutput::relay(std::string_view response, bool fragment) {
   CHECK(!sending_large());
-  began_ = true;
+  send_initial_metadata({});
   call_.send(response);
   set_relaying(fragment);
 }

@@ -26,7 +26,7 @@ class WatchOutput {
   WatchOutput(rpc::ServerCall& call, UniqueFunction<void()> on_free);
 
   // Ignored once something has been sent.
-  void send_initial_metadata(const rpc::Metadata& metadata);
+  void send_initial_metadata(rpc::Metadata metadata);
   // Call it from ServerHandler::on_can_send().
   void resume();
   // A response that is cut off ends the stream with Unavailable, so that the client resumes.

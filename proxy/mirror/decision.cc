@@ -55,7 +55,7 @@ Decision decide_watch(const Facts& f) {
 
 Decision decide_linearizable(const Facts& f) {
   const ProofFacts& proof = f.proof;
-  if (f.relayed) return forward(Forwarded::kOld);
+  if (f.through_proxy) return forward(Forwarded::kOld);
   // A proof says nothing about the past, and must not cost more than the read.
   if (f.revisions.requested != 0) return forward(Forwarded::kRevision);
   if ((proof.page && !proof.cheap) ||

@@ -71,7 +71,7 @@ struct Facts {
   Condition condition;
   bool automatic = false;
   bool can_reach = true;     // see Mirror::can_reach()
-  bool relayed = false;      // see Mirror::relayed()
+  bool through_proxy = false;  // see Mirror::through_proxy()
   bool overdue = false;      // see Mirror::overdue()
   bool unchecked = false;  // its periodic check has been omitted, and may have missed a compaction
   bool unconfirmed = false;  // no member has confirmed its revision for some seconds

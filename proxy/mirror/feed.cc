@@ -441,6 +441,7 @@ void Feed::take_response(const FeedResponse& response) {
     watch_member_ = header.member_id;
     verifier_->prover().on_watch_created(header.revision);
     mirror_.set_relayed(watch_call_->relayed());
+    mirror_.set_through_proxy(watch_call_->through_proxy());
     mirror_.set_progress_answered(watch_call_->answers_progress());
     progress_pause_ms_ = kProgressMs;
     set(Supply::kWatch);

@@ -77,6 +77,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   }
 
   bool relayed() const { return first_id_ != kFirstId; }
+  bool through_proxy() const { return through_proxy_ || relayed(); }
   bool answers_progress() const { return answers_progress_; }
   void request_progress() {
     if (!progress_timer_.armed()) progress_timer_.arm(0);
@@ -181,6 +182,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
 
   // rpc::ClientHandler
   void on_initial_metadata(const rpc::Metadata& metadata) override {
+    through_proxy_ = rpc::find(metadata, etcd::kThroughProxyKey).has_value();
     if (const auto history = rpc::find(metadata, etcd::kHistoryKey)) {
       history_id_ = etcd::decode_history(*history).value_or(etcd::History()).id;
       answers_progress_ = true;  // it is a Gatehouse member
@@ -223,6 +225,7 @@ class FeedStream final : public std::enable_shared_from_this<FeedStream>,
   std::optional<uint64_t> history_id_;       // none from etcd; 0 until the member knows its own
   uint64_t access_version_ = 0;
   bool answers_progress_ = false;
+  bool through_proxy_ = false;
 
   bool in_message_ = false;
   std::vector<int64_t> recipients_;  // of the current message
@@ -239,6 +242,8 @@ void FeedWatch::want_message() { stream_->release(id_); }
 void FeedWatch::request_progress() { stream_->request_progress(); }
 
 bool FeedWatch::relayed() const { return stream_->relayed(); }
+
+bool FeedWatch::through_proxy() const { return stream_->through_proxy(); }
 
 bool FeedWatch::answers_progress() const { return stream_->answers_progress(); }
 

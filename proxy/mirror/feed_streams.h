@@ -35,6 +35,8 @@ class FeedWatch {
   void request_progress();
   // Once the watch has been created: whether the server is etcd's gRPC proxy.
   bool relayed() const;
+  // Likewise: whether it is that or a Gatehouse proxy.
+  bool through_proxy() const;
   // Whether the stream's server is known to answer those requests.
   bool answers_progress() const;
 

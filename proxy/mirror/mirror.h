@@ -139,8 +139,10 @@ class Mirror {
   bool keys_only_with_lease() const { return version() != 0 && version() < 3'007'000; }
   // Members before 3.7 have no RangeStream.
   bool members_stream() const { return !keys_only_with_lease(); }
-  // Its watch leads to etcd's gRPC proxy. That ignores progress requests, and changes to another member
-  // unnoticed, even to one with another history. A proof would not show that.
+  // Its watch leads to a proxy, which changes to another member unnoticed, even to one with another
+  // history. A proof would not show that.
+  bool through_proxy() const { return through_proxy_.load(std::memory_order_relaxed); }
+  // That proxy is etcd's, which also ignores progress requests.
   bool relayed() const { return relayed_.load(std::memory_order_relaxed); }
   bool progress_trusted() const { return etcd::has_reliable_progress(version()) && !relayed(); }
   // The watch's server has answered a progress request. Its version may be another server's.
@@ -223,6 +225,7 @@ class Mirror {
   void set_history_id(uint64_t id) { history_id_.store(id); }
   void set_version(int64_t version) { version_.store(version, std::memory_order_relaxed); }
   void set_progress_answered(bool answered) { progress_answered_.store(answered); }
+  void set_through_proxy(bool through) { through_proxy_.store(through); }
   void set_relayed(bool relayed) { relayed_.store(relayed); }
   std::optional<Range> wanted_proof();
   void drop_wanted_proof();
@@ -261,6 +264,7 @@ class Mirror {
   std::atomic<bool> saved_without_auth_{false};
   std::atomic<int64_t> version_{0};
   std::atomic<bool> progress_answered_{false};
+  std::atomic<bool> through_proxy_{false};
   std::atomic<bool> relayed_{false};
   std::atomic<bool> wants_proof_{false};
   std::atomic<uint64_t> proof_due_ms_{0};

@@ -57,12 +57,15 @@ class RewoundCluster(support.Case):
         client = self.enterContext(contextlib.closing(etcd_grpc.Client(edge.endpoint)))
 
         def is_read_from_the_mirror() -> bool:
-            self.assertEqual(client.value("k", end="l"), b"lost")
+            self.assertEqual(client.value("k", end="l", serializable=True), b"lost")
             return bool(support.total(support.metrics(edge.port), "etcd_grpc_proxy_cache_hits_total"))
 
         wait_for(is_read_from_the_mirror, "the mirror")
+        self.assertEqual(client.value("k", end="l"), b"lost")
+        self.assertEqual(support.total(support.metrics(edge.port), "gatehouse_proxy_cache_forwarded_total", reason="old"), 1)
         self.swap_data(self.copy, current)
         self.assertEqual({client.value("k", end="l") for _ in range(50)}, {b"old"})
+        wait_for(lambda: client.value("k", end="l", serializable=True) == b"old", "the mirror to be reloaded")
 
     def swap_data(self, new: pathlib.Path, former: pathlib.Path) -> None:
         self.member.stop()

@@ -118,7 +118,7 @@ TEST(Decide, Table) {
       {{linearizable, unproven, small_get}, "share stale"},
       {{linearizable, unproven, automatic}, "forward loading"},
       {{linearizable, outage}, "forward stale"},
-      {{linearizable, is(&Facts::relayed)}, "forward old"},
+      {{linearizable, is(&Facts::through_proxy)}, "forward old"},
       {{linearizable, automatic, supply(Supply::kBacklog)}, "forward stale"},
       {{linearizable, reply(Reply::kProven), is(&Revisions::proven, 12)}, "serve 12"},
       {{linearizable, reply(Reply::kUnproven), small_get}, "forward stale"},
