@@ -8,7 +8,7 @@ namespace gatehouse::queue {
 namespace {
 
 // A response of this size takes noticeable time on a slow link.
-constexpr size_t kBulkBytes = 8 * 1024;
+constexpr size_t kBulkBytes = size_t{8} << 10;
 
 size_t sender_of(const Place& place) { return place.connection ^ place.directory; }
 

@@ -168,7 +168,7 @@ TEST_F(SharedGets, AFloodDoesNotAvoidTheQueue) {
   burst(1, std::string(4000, 'v'));
   for (int i = 0; i < kKeys; ++i) get(key(i));
   rig.sim.advance(10'000);
-  EXPECT_LE(proxy->metrics.joined.value() * 4000, 2 * 16 * upstream::Questions::kMaxWeight);
+  EXPECT_LE(proxy->metrics.joined.value() * 4000, size_t{2} * 16 * upstream::Questions::kMaxWeight);
   for (const Recorder& call : calls) ASSERT_EQ(call.code(), StatusCode::kOk);
 }
 

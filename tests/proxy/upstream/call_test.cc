@@ -35,7 +35,7 @@ TEST(Call, AWriteDoesNotOvertakeOneThatItsClientAbandonedOnTheSecondConnection) 
   etcdserverpb::RangeRequest list;
   list.set_key("/a/");
   list.set_range_end("/a0");
-  std::array<Recorder, 10> lists;
+  std::array<Recorder, 20> lists;
   for (Recorder& recorder : lists) {
     cluster.begin(recorder, kRead, client::kRange.path, from_client("lister"));
     recorder.call->send(list.SerializeAsString());

@@ -11,7 +11,7 @@ namespace {
 
 class QueuedCalls : public ::testing::Test {
  protected:
-  static constexpr size_t kPlaces = 6;  // for lists, at most
+  static constexpr size_t kPlaces = queue::Limit::kCredit / queue::kListWeight;
 
   ~QueuedCalls() override { client_memory::configure({}); }
 
