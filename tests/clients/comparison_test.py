@@ -182,6 +182,10 @@ def compare(case: Case, options: argparse.Namespace, directory: pathlib.Path) ->
     return None
 
 
+# The releases without a workload's call or flag.
+LACKING = {"range-stream": (cluster.ETCD_34, cluster.ETCD_354, cluster.ETCD_36), "watch-quiet": (cluster.ETCD_34, cluster.ETCD_354)}
+
+
 def on_etcd(release: str, case: Case) -> Case:
     has_leases = case.workload == "lease" or "keep-alive" in case.workload
     items = min(case.items, comparison_cases.LEASES_AT_ETCD) if has_leases else case.items
@@ -193,6 +197,7 @@ def run_cases(options: argparse.Namespace, directory: pathlib.Path, _: contextli
     cases = options.cases or [*FIXED.values(), *drawn]
     if options.etcd:
         cases = list(filter(comparison_cases.comparable, dict.fromkeys(on_etcd(options.etcd, case) for case in cases)))
+        cases = [case for case in cases if options.etcd not in LACKING.get(case.workload, ())]
     # Small cases mostly wait, but a large one can keep a core busy.
     with ThreadPoolExecutor(options.jobs) as small, ThreadPoolExecutor(options.jobs) as large:
         verdicts = [(large if case.items >= 1000 else small).submit(compare, case, options, directory / f"case-{number}")
