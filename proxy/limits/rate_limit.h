@@ -1,16 +1,17 @@
 // RateLimit: the request rate of one IP address, whose applications share it.
 //
-// A second's worth of requests may come at once. Beyond that, the heaviest sender is refused first:
-// lighter ones may borrow up to another second's worth, which the heaviest then pays back. A request
-// counts as heavy by how many recent ones had the same method, and how many came on its connection.
+// A request passes at once, and is paid for later. Unpaid requests take turns at the allowed rate, as
+// waiting calls do in the queue (queue/turns.h), with the method in place of the directory. A request
+// is refused if its turn would come in more than a second, so the heaviest sender is refused first.
 //
 // Pure: time comes in with each call. One thread at a time.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
+#include <list>
 #include <string_view>
-#include <unordered_map>
+
+#include "proxy/queue/turns.h"
 
 namespace gatehouse::limits {
 
@@ -24,20 +25,22 @@ class RateLimit {
   // `per_second` is not 0, and the same in every call.
   bool admit(const Request& request, uint32_t per_second, uint64_t now_us);
   // Past requests no longer have any effect.
-  bool at_rest(uint64_t now_us) const { return due_ns_ <= now_us * 1000; }
+  bool at_rest(uint64_t now_us) const {
+    return paid_until_ns_ + unpaid_.size() * interval_ns_ <= now_us * 1000;
+  }
 
  private:
-  // Counts the request. Returns 0 for the heaviest sender, and nearly 1 for a very light one.
-  double lightness_of(const Request& request, uint64_t now_us);
+  struct Unpaid : queue::Ticket {
+    using Ticket::Ticket;
+    std::list<Unpaid>::iterator entry;
+  };
 
-  // When all requests so far would have come at the allowed rate: the generic cell rate algorithm
-  // (ITU-T I.371, annex A).
-  uint64_t due_ns_ = 0;
-  // The requests near the limit, by the hashes of their connections and methods. All counts are
-  // halved once a second.
-  std::unordered_map<size_t, uint64_t> counts_;
-  uint64_t heaviest_ = 0;  // the highest sum of a request's two counts
-  uint64_t second_ = 0;
+  void pay(uint64_t now_us);
+
+  std::list<Unpaid> unpaid_;
+  queue::Turns turns_;
+  uint64_t interval_ns_ = 0;
+  uint64_t paid_until_ns_ = 0;
 };
 
 }  // namespace gatehouse::limits

@@ -60,7 +60,7 @@ class FairQueue {
   // In the order of Kind, and then the large writes.
   std::array<Lane, kKindCount + 1> lanes_ = {Lane(Kind::kRead), Lane(Kind::kList),
                                              Lane(Kind::kWrite), Lane(Kind::kLogin),
-                                             Lane(Kind::kWrite)};
+                                             Lane(Kind::kWrite, Lane::Size::kLarge)};
 };
 
 }  // namespace gatehouse::queue

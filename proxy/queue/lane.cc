@@ -108,8 +108,8 @@ void Lane::send(Ticket& ticket, bool spare, uint64_t now_us) {
     unanswered_ = unanswered_.with(place.weight);
     if (!unanswered_.is_minimal()) crowded_sequence_ = ticket.sequence_;
   }
-  ticket.bulk_ = large_responses_[sender_of(place) % large_responses_.size()] == sender_of(place) ||
-                 is_large_write(place);
+  ticket.bulk_ =
+      large_ || large_responses_[sender_of(place) % large_responses_.size()] == sender_of(place);
   if (unused_entries_.empty()) unused_entries_.emplace_back();
   ticket.entry_ = unused_entries_.begin();
   *ticket.entry_ = &ticket;
@@ -170,7 +170,7 @@ void Lane::free_silent_places(uint64_t now_us) {
   const auto is_silent = [&](const Place& place) { return place.active_us + silence_us <= now_us; };
   while (!placed_.empty() && is_silent(placed_.front()->place_)) {
     // Large writes are probably behind those of other hosts, and another burst would add to them.
-    if (is_large_write(placed_.front()->place_)) limit_.end_credit();
+    if (large_) limit_.end_credit();
     unplace(*placed_.front());
   }
   while (!abandoned_.empty() && is_silent(abandoned_.begin()->second)) {

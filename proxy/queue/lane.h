@@ -37,8 +37,12 @@ class Lane {
   // Of lists and logins, while the members are short of CPU time. They are then still running.
   static constexpr uint64_t kStarvedSilenceUs = 8'000'000;
 
-  explicit Lane(Kind kind)
-      : kind_(kind), limit_(kind == Kind::kWrite ? Limit::kOfWrites : Limit::kOfReads) {}
+  enum class Size : uint8_t { kAny, kLarge };
+
+  explicit Lane(Kind kind, Size size = Size::kAny)
+      : kind_(kind),
+        large_(size == Size::kLarge),
+        limit_(kind == Kind::kWrite ? Limit::kOfWrites : Limit::kOfReads) {}
 
   const Turns& turns() const { return turns_; }
   void set_round_trip(uint64_t round_trip_us) { limit_.set_round_trip(round_trip_us); }
@@ -63,9 +67,6 @@ class Lane {
   };
 
   bool has_unknown_cost() const { return kind_ == Kind::kList || kind_ == Kind::kLogin; }
-  bool is_large_write(const Place& place) const {
-    return kind_ == Kind::kWrite && place.weight > kMaxSmallWeight;
-  }
   bool has_room(uint32_t weight, uint64_t now_us);
   bool is_light(const Place& place) const;
   void send(Ticket& ticket, bool spare, uint64_t now_us);
@@ -77,6 +78,7 @@ class Lane {
   void free_silent_places(uint64_t now_us);
 
   const Kind kind_;
+  const bool large_;
   bool starved_ = false;
   Limit limit_;
   Turns turns_;

@@ -26,6 +26,8 @@ struct Place {
 class Ticket {
  public:
   Ticket() = default;
+  // For a Turns that is used without a FairQueue.
+  explicit Ticket(const Place& place) : place_(place) {}
   Ticket(const Ticket&) = delete;
   Ticket& operator=(const Ticket&) = delete;
 

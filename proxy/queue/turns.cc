@@ -16,6 +16,15 @@ size_t Turns::connections_beside(const Place& place) const {
   return directory != nullptr ? directory->connections.size() : 0;
 }
 
+size_t Turns::calls_ahead(const Place& place) const {
+  const Directory* const directory = directories_.find(place.directory);
+  if (directory == nullptr) return directories_.size();
+  const Calls* const own = directory->connections.find(place.connection);
+  const size_t connections = directory->connections.size();
+  const size_t turns = own != nullptr ? (own->size() + 1) * connections : connections + 1;
+  return turns * directories_.size() - 1;
+}
+
 Ticket* Turns::first_like(const Place& place) const {
   const Directory* const directory = directories_.find(place.directory);
   if (directory == nullptr) return nullptr;

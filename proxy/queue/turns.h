@@ -26,6 +26,8 @@ class Turns {
   // Of the directory of `place`.
   size_t calls_beside(const Place& place) const;
   size_t connections_beside(const Place& place) const;
+  // At most so many of the waiting calls would be sent before a new one with this place.
+  size_t calls_ahead(const Place& place) const;
   // The oldest waiting call with the same directory and connection, or null.
   Ticket* first_like(const Place& place) const;
   bool has(size_t connection) const;

@@ -119,6 +119,21 @@ TEST(QueueUnderLoad, ManyHostsThatBeginTogetherLeaveTimeForOthers) {
   }
 }
 
+// The last host hears nothing for seconds.
+TEST(QueueUnderLoad, HostsWhoseBurstsAreServedInOrderSendOnlyOne) {
+  constexpr size_t kHosts = 20;
+  Simulation simulation;
+  for (size_t host = 0; host < kHosts; ++host) {
+    simulation.add(
+        {.demand = kLargePut, .cost_us = kSecond / 240, .concurrency = 500, .first_proxy = host});
+  }
+  Application patient = bystander();
+  patient.timeout_us = kNever;
+  const Application& other = simulation.add(patient);
+  simulation.run(30 * kSecond);
+  EXPECT_LE(other.latency_us(1, 5 * kSecond), 3 * kSecond);
+}
+
 TEST(QueueUnderLoad, AClientThatGivesUpAtOnceBuildsNoBacklog) {
   for (const size_t concurrency : {1, 100}) {
     Simulation simulation;
@@ -284,16 +299,29 @@ TEST(QueueUnderLoad, ImpatientListsOfManyHostsDoNotStarveTheMemberForLong) {
 }
 
 TEST(QueueUnderLoad, ABystandersQuickListsDoNotLetAFloodOfLargeOnesPass) {
+  for (const size_t directory : {kList.directory, kList.directory + 1}) {
+    Simulation simulation;
+    simulation.cores = 32;
+    simulation.round_trip_us = 100 * kMs;
+    simulation.add(bystander({Kind::kList, directory, kListWeight}));
+    simulation.add({.demand = kList,
+                    .cost_us = kSecond,
+                    .response_bytes = 14'000'000,
+                    .concurrency = 200,
+                    .from_us = 2050 * kMs});
+    simulation.run(2500 * kMs);
+    EXPECT_LE(simulation.peak_at_member, 20U) << directory;
+  }
+}
+
+TEST(QueueUnderLoad, DownloadsOnASlowLinkDoNotPileUp) {
   Simulation simulation;
-  simulation.cores = 32;
-  simulation.round_trip_us = 100 * kMs;
-  simulation.add(bystander({Kind::kList, 2, kListWeight}));
   simulation.add({.demand = kList,
-                  .cost_us = kSecond,
+                  .cost_us = 5 * kSecond,
                   .response_bytes = 14'000'000,
-                  .concurrency = 200,
-                  .from_us = 2050 * kMs});
-  simulation.run(2500 * kMs);
+                  .streams = true,
+                  .concurrency = 200});
+  simulation.run(60 * kSecond);
   EXPECT_LE(simulation.peak_at_member, 20U);
 }
 
@@ -363,6 +391,16 @@ TEST(QueueUnderLoad, ASlowDiskIsNotOverload) {
         [&](Simulation& simulation) { simulation.sync_us = sync_us; });
     EXPECT_GE(percent, 85U) << sync_us;
   }
+}
+
+TEST(QueueUnderLoad, ASteadyWriterOnASlowDiskMeetsItsDeadlines) {
+  Simulation simulation;
+  simulation.sync_us = 100 * kMs;
+  simulation.more_syncs = 4;
+  const Application& writer = simulation.add(
+      {.demand = kLargePut, .cost_us = 10, .interval_us = 10 * kMs, .timeout_us = kSecond});
+  simulation.run(15 * kSecond);
+  EXPECT_EQ(writer.failures, 0U);
 }
 
 TEST(QueueUnderLoad, FullSpeedReturnsWithinASecondOfAStall) {

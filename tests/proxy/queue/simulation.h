@@ -24,11 +24,13 @@ struct Application {
   Demand demand;
   uint64_t cost_us = 100;  // of the member's capacity
   size_t response_bytes = 100;
+  bool streams = false;      // parts of the response arrive all the time
   size_t concurrency = 0;    // calls that it keeps open
   uint64_t interval_us = 0;  // or the time between calls, whatever became of them
   size_t max_calls = SIZE_MAX;
   size_t connections = 1;
   size_t proxies = 1;  // 0: it connects directly
+  size_t first_proxy = 0;
   uint64_t timeout_us = kNever;
   bool hides_timeout = false;  // as a REST client does
   int retries = 0;
@@ -66,6 +68,8 @@ class Simulation {
   uint64_t round_trip_us = 200;
   size_t cores = 1;
   uint64_t sync_us = 0;
+  // A call that is not alone waits for so many more syncs: those of the followers and the backend.
+  uint64_t more_syncs = 0;
   uint64_t stall_from_us = 0;
   uint64_t stall_until_us = 0;
   bool probes = false;  // the proxies learn once a second how long a call waits for a core
@@ -78,7 +82,7 @@ class Simulation {
   void run(uint64_t until_us) {
     core_free_us_.assign(cores, 0);
     for (Application& each : applications_) {
-      while (proxies_.size() < each.proxies)
+      while (proxies_.size() < each.first_proxy + each.proxies)
         proxies_.emplace_back().set_round_trip(round_trip_us / kMs * kMs);
       at(each.from_us, [this, &each] {
         for (size_t i = 0; i < each.concurrency; ++i) start(each, each.retries);
@@ -140,7 +144,7 @@ class Simulation {
         application.timeout_us == kNever ? kNever : now_us_ + application.timeout_us;
     if (deadline_us != kNever) at(deadline_us, [this, &call] { end(call, Ending::kAbandoned); });
     if (application.proxies == 0) return send(call);
-    call.proxy = &proxies_[connection % application.proxies];
+    call.proxy = &proxies_[application.first_proxy + connection % application.proxies];
     call.client = std::to_string(application.cost_us) + ":" +
                   std::to_string(application.interval_us) + ":" + std::to_string(connection);
     const uint64_t known_us = application.hides_timeout ? kNever : deadline_us;
@@ -153,7 +157,11 @@ class Simulation {
     uint64_t& core = *std::ranges::min_element(core_free_us_);
     core = std::max(core, now_us_ + round_trip_us / 2) + cost_us / 2 + random_() % (cost_us + 1);
     uint64_t done_us = sync_us == 0 ? core : (core / sync_us + 2) * sync_us;
+    if (at_member_ > 1) done_us += more_syncs * sync_us;
     if (done_us >= stall_from_us) done_us = std::max(done_us, stall_until_us);
+    for (uint64_t us = now_us_; call.application->streams && us < done_us; us += 200 * kMs) {
+      at(us, [this, &call] { FairQueue::on_progress(call, now_us_); });
+    }
     at(done_us + round_trip_us / 2, [this, &call] {
       --at_member_;
       end(call, Ending::kAnswered);
