@@ -104,10 +104,9 @@ void Lane::send(Ticket& ticket, bool spare, uint64_t now_us) {
   place.active_us = ticket.sent_us_ = now_us;
   ticket.state_ = Ticket::State::kPlaced;
   ticket.sequence_ = ++last_sequence_;
-  if (!spare) {
-    unanswered_ = unanswered_.with(place.weight);
-    if (!unanswered_.is_minimal()) crowded_sequence_ = ticket.sequence_;
-  }
+  if (!spare) unanswered_ = unanswered_.with(place.weight);
+  ticket.in_burst_ = !spare && !unanswered_.is_minimal();
+  if (ticket.in_burst_) crowded_sequence_ = ticket.sequence_;
   ticket.bulk_ =
       large_ || large_responses_[sender_of(place) % large_responses_.size()] == sender_of(place);
   if (unused_entries_.empty()) unused_entries_.emplace_back();
@@ -123,7 +122,8 @@ void Lane::on_answer(const Ticket& ticket, size_t response_bytes, uint64_t now_u
   // A list that fills neither the link nor the members' CPUs has waited for others, such as writes.
   const bool harmless = kind_ == Kind::kList && response_bytes <= kBulkBytes && !starved_;
   const Place& place = ticket.place_;
-  const bool like_waiting = limit_.has_credit() && !place.light && turns_.are_mostly_like(place);
+  const bool like_waiting =
+      limit_.has_credit() && ticket.in_burst_ && turns_.are_mostly_like(place);
   limit_.on_answer({.weight = place.weight,
                     .latency_us = now_us - ticket.sent_us_,
                     .alone = ticket.sequence_ > crowded_sequence_,

@@ -57,6 +57,7 @@ class Ticket {
   State state_ = State::kOutside;
   Kind kind_ = Kind::kRead;
   bool bulk_ = false;
+  bool in_burst_ = false;  // it was sent while more than the minimum was in flight
   Place place_;
   Lane* lane_ = nullptr;
   std::string_view client_;

@@ -223,6 +223,7 @@ bool Call::enter_queue() {
   if ((!heavy || queued_bytes + bytes <= client_memory::max_bytes() / 2) &&
       client_memory::has_room_for_requests()) {
     queued_ = std::make_unique<Queued>(*this, bytes);
+    for (const auto& endpoint : upstream_.endpoints_) endpoint->on_crowded();
   } else {
     refuse(client_memory::refusal());
   }
@@ -235,7 +236,6 @@ void Call::on_turn() {
   if (hold()) return leave_queue(queue::Ending::kOther);
   turn_ = Turn::kTaken;
   urgent_ = !bulk();
-  waited_ = true;
   dispatch();
 }
 
@@ -292,17 +292,6 @@ void Call::move_away(const Status& why) {
   if (decision.may_hold && hold()) return;
   // Outside the retry budget, which protects a failing cluster: another member is known to serve.
   if (decision.retry == Retry::kNone || !repeat()) handler_.on_finish(decision.result);
-}
-
-void Call::repeat_on_bypass() {
-  if (!urgent_ || on_bypass_ || kind_.stream || kind_.repeat == Repeat::kNever || !repeatable_ ||
-      headers_passed_ || first_part_us_ || rpc_ == nullptr || rpc_->work == etcd::Work::kLogin ||
-      upstream_.executor().now_us() - started_us_ < Endpoint::kBypassAfterMs * 1000 / 2) {
-    return;
-  }
-  attempt_.reset();
-  endpoint_->on_call_ended(*this, nullptr);
-  start_attempt(*endpoint_);
 }
 
 bool Call::needs_connection() const {

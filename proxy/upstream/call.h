@@ -71,8 +71,6 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   bool movable() const { return !changes_ && addresses_cluster(); }
   // Ends the attempt as a lost connection would. May destroy this call and others.
   void move_away(const Status& why);
-  // Sends a small read again if it is stuck on the connection that a new bypass avoids.
-  void repeat_on_bypass();
   // Whether it should wait for a silent connection, because move_away() would fail it.
   bool needs_connection() const;
   // A held call checks in the next turn whether it can start.
@@ -170,7 +168,6 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   };
   Turn turn_ = Turn::kTaken;
   bool urgent_ = false;     // it uses the endpoint's bypass if there is one
-  bool waited_ = false;     // for its turn
   bool for_cache_ = false;  // it loads, feeds or confirms a mirror
   size_t response_bytes_ = 0;
   bool on_bypass_ = false;       // of the attempt

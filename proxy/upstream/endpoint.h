@@ -58,9 +58,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   static constexpr uint64_t kMaxSharedIntervals = 30;
   // A suspended connection is reset after this silence, unless its host acknowledges it.
   static constexpr uint64_t kMaxSilenceMs = 15'000;
-  // The connection is crowded while it answers calls that had to wait for their turn, or while a
-  // call or probe is this late during a transfer. The bypass closes after so long without either,
-  // and without a download.
+  // The connection is crowded when a call has to wait for its turn, or when a call or probe is this
+  // late during a transfer. The bypass closes after so long without either, and without a download.
   static constexpr uint64_t kBypassAfterMs = 250;
   static constexpr uint64_t kBypassIdleMs = 2000;
 
@@ -173,6 +172,8 @@ class Endpoint final : private rpc::Subchannel::Listener {
   bool may_bypass(const Call& call) const;
   bool must_await_probe(const Call& call) const;
 
+  // Opens the bypass or keeps it open, unless the connection is idle.
+  void on_crowded();
   void on_call_started(Call& call);
   // `result` is null if the client has canceled the call. Returns true if so many calls have failed
   // that the endpoint should be ejected.

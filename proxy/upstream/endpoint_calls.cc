@@ -59,10 +59,6 @@ bool Endpoint::on_call_ended(Call& call, const rpc::CallResult* result) {
     return false;
   }
   const StatusCode code = result->status.code();
-  if (call.waited_ && code == StatusCode::kOk) {
-    crowded_ms_ = executor_.now_ms();
-    if (connected()) connection_.open_bypass();
-  }
   if (kind.stream) {
     metrics_.on_finished(code, /*duration_us=*/0);
     return false;

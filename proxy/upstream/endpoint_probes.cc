@@ -119,9 +119,7 @@ void Endpoint::on_probe_answer(const StatusProbe::Answer& answer) {
       },
       reports);
   upstream_.on_probed(*this, answer.result.status);
-  if (had_bypass || !connection_.has_bypass()) return;
-  for (Call* call : std::vector(in_flight_)) call->repeat_on_bypass();
-  move_keep_alives();
+  if (!had_bypass && connection_.has_bypass()) move_keep_alives();
 }
 
 // Returns nothing if the outcome says nothing about the member.
@@ -226,13 +224,17 @@ void Endpoint::open_bypass_if_crowded() {
   size_t request_bytes = 0;
   for (const Call* call : in_flight_) request_bytes += call->kind_.stream ? 0 : call->sent_bytes_;
   const bool downloading = connection_.bulk_received_ms() + kBypassAfterMs / 2 > now;
-  if (!downloading && request_bytes < kUploadBytes && !connection_.uploading()) return;
+  if (!downloading && request_bytes < kUploadBytes) return;
   // A fleet that only reloads its mirrors must not double its handshakes.
   const bool has_clients = std::ranges::any_of(in_flight_, [](const Call* call) {
     return rpc::find(call->options_.metadata, usage::kForwardedFor).has_value();
   });
-  if (!has_clients) return;
-  crowded_ms_ = now;
+  if (has_clients) on_crowded();
+}
+
+void Endpoint::on_crowded() {
+  if (!connected() || !busy()) return;
+  crowded_ms_ = executor_.now_ms();
   connection_.open_bypass();
 }
 

@@ -97,12 +97,24 @@ TEST_F(RoundTrips, ExtraRenewalStreamsAreFewAndEndWithTheBurst) {
   for (const Recorder& each : calls) EXPECT_EQ(each.messages.size(), 640U);
 }
 
-TEST_F(RoundTrips, RenewalsAndWritesBypassDownloads) {
-  rig.network.set_link("client", testing::kMember,
-                       {.delay_ms = kRoundTripMs / 2, .window_bytes = 8192});
-  direct.reset();
-  rig.network.reset_all(testing::kMember);
-  rig.sim.advance(5000);
+struct RoundTripsOnASlowLink : RoundTrips {
+  RoundTripsOnASlowLink() {
+    rig.network.set_link("client", testing::kMember,
+                         {.delay_ms = kRoundTripMs / 2, .window_bytes = 8192});
+    direct.reset();
+    rig.network.reset_all(testing::kMember);
+    rig.sim.advance(5000);
+  }
+
+  const Recorder& put(size_t bytes) {
+    etcdserverpb::PutRequest request;
+    request.set_key("/k");
+    request.set_value(std::string(bytes, 'v'));
+    return unary(*proxied, client::kPut.path, request.SerializeAsString());
+  }
+};
+
+TEST_F(RoundTripsOnASlowLink, RenewalsAndWritesBypassDownloads) {
   const Recorder& lease = stream(*proxied, client::kLeaseKeepAlive.path, {renewal(1)});
   for (int i = 0; i < 20; ++i) {
     const std::string key = "/" + std::to_string(i) + "/large";
@@ -120,6 +132,31 @@ TEST_F(RoundTrips, RenewalsAndWritesBypassDownloads) {
   EXPECT_EQ(rig.network.open_connections(testing::kMember), 1U);
   lease.call->send(renewal(1));
   EXPECT_EQ(round_trips(lease, 3), 1U);
+}
+
+TEST_F(RoundTripsOnASlowLink, AWriteBypassesAnUpload) {
+  const Recorder& upload = put(500'000);
+  rig.sim.advance(1000);
+  EXPECT_EQ(rig.network.open_connections(testing::kMember), 2U);
+  EXPECT_EQ(round_trips(put(10), 1), 1U);
+  EXPECT_FALSE(upload.finished());
+}
+
+TEST_F(RoundTripsOnASlowLink, AFloodOpensTheSecondConnectionBeforeAnyCallIsLate) {
+  for (int i = 0; i < 100; ++i) put(10'000);
+  rig.sim.advance(kRoundTripMs);
+  EXPECT_EQ(rig.network.open_connections(testing::kMember), 2U);
+}
+
+TEST_F(RoundTripsOnASlowLink, AClientsNextDownloadStaysOffTheSecondConnection) {
+  member.put("/files/large", std::string(500'000, 'v'));
+  for (int i = 0; i < 3; ++i) {
+    const Recorder& download = get("/files/large");
+    rig.sim.advance(8 * kRoundTripMs);
+    EXPECT_EQ(round_trips(put(10), 1), 1U) << i;
+    ASSERT_FALSE(download.finished());
+    while (!download.finished()) rig.sim.advance(kRoundTripMs);
+  }
 }
 
 TEST_F(RoundTrips, UnansweredRequestsAreBounded) {

@@ -131,7 +131,7 @@ TEST(QueueUnderLoad, HostsWhoseBurstsAreServedInOrderSendOnlyOne) {
   patient.timeout_us = kNever;
   const Application& other = simulation.add(patient);
   simulation.run(30 * kSecond);
-  EXPECT_LE(other.latency_us(1, 5 * kSecond), 3 * kSecond);
+  EXPECT_LE(other.latency_us(1, 6 * kSecond), 3 * kSecond) << "the bursts are 5.3 s of work";
 }
 
 TEST(QueueUnderLoad, AClientThatGivesUpAtOnceBuildsNoBacklog) {
@@ -299,18 +299,20 @@ TEST(QueueUnderLoad, ImpatientListsOfManyHostsDoNotStarveTheMemberForLong) {
 }
 
 TEST(QueueUnderLoad, ABystandersQuickListsDoNotLetAFloodOfLargeOnesPass) {
-  for (const size_t directory : {kList.directory, kList.directory + 1}) {
+  const Application in_same_directory = bystander(kList);
+  const Application in_bursts = {.demand = {Kind::kList, 2, kListWeight}, .concurrency = 8};
+  for (const Application& other : {in_same_directory, in_bursts}) {
     Simulation simulation;
     simulation.cores = 32;
     simulation.round_trip_us = 100 * kMs;
-    simulation.add(bystander({Kind::kList, directory, kListWeight}));
+    simulation.add(other);
     simulation.add({.demand = kList,
                     .cost_us = kSecond,
                     .response_bytes = 14'000'000,
                     .concurrency = 200,
                     .from_us = 2050 * kMs});
     simulation.run(2500 * kMs);
-    EXPECT_LE(simulation.peak_at_member, 20U) << directory;
+    EXPECT_LE(simulation.peak_at_member, 20U + other.concurrency) << other.concurrency;
   }
 }
 
@@ -396,7 +398,7 @@ TEST(QueueUnderLoad, ASlowDiskIsNotOverload) {
 TEST(QueueUnderLoad, ASteadyWriterOnASlowDiskMeetsItsDeadlines) {
   Simulation simulation;
   simulation.sync_us = 100 * kMs;
-  simulation.more_syncs = 4;
+  simulation.more_syncs = 5;
   const Application& writer = simulation.add(
       {.demand = kLargePut, .cost_us = 10, .interval_us = 10 * kMs, .timeout_us = kSecond});
   simulation.run(15 * kSecond);
