@@ -152,7 +152,7 @@ TEST_F(RoundTripsOnASlowLink, AClientsNextDownloadStaysOffTheSecondConnection) {
   member.put("/files/large", std::string(500'000, 'v'));
   for (int i = 0; i < 3; ++i) {
     const Recorder& download = get("/files/large");
-    rig.sim.advance(8 * kRoundTripMs);
+    rig.sim.advance(20 * kRoundTripMs);
     EXPECT_EQ(round_trips(put(10), 1), 1U) << i;
     ASSERT_FALSE(download.finished());
     while (!download.finished()) rig.sim.advance(kRoundTripMs);
