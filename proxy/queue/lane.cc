@@ -70,13 +70,18 @@ void Lane::end(Ticket& ticket, Ending ending, size_t response_bytes, uint64_t no
     abandoned_.emplace(ticket.sequence_, place);
     take(place);
   }
-  if (ending == Ending::kAnswered || response_bytes > kBulkBytes) {
+  const bool answered = ending == Ending::kAnswered || ending == Ending::kFailed;
+  if (answered || response_bytes > kBulkBytes) {
     size_t& last = large_responses_[sender_of(place) % large_responses_.size()];
     last = response_bytes > kBulkBytes ? sender_of(place) : 0;
   }
-  // A light call may cost far less than those that fill the lane, so it says nothing about them.
-  if (ending == Ending::kAnswered && !place.spare) on_answer(ticket, response_bytes, now_us);
-  if (place.spare && !turns_.empty()) freed_spares_.push_back(place);
+  if (!place.spare) {
+    if (answered) on_answer(ticket, ending == Ending::kFailed, response_bytes, now_us);
+    return;
+  }
+  // A light call may cost far less than those of other connections, so it says nothing about them.
+  if (answered) free_abandoned_before(ticket.sequence_, place.connection);
+  if (!turns_.empty()) freed_spares_.push_back(place);
 }
 
 void Lane::free_places() {
@@ -107,26 +112,31 @@ void Lane::send(Ticket& ticket, bool spare, uint64_t now_us) {
   if (!spare) unanswered_ = unanswered_.with(place.weight);
   ticket.in_burst_ = !spare && !unanswered_.is_minimal();
   if (ticket.in_burst_) crowded_sequence_ = ticket.sequence_;
+  if (unanswered_.weight > Limit::kCredit) beyond_credit_sequence_ = ticket.sequence_;
   ticket.bulk_ =
       large_ || large_responses_[sender_of(place) % large_responses_.size()] == sender_of(place);
   if (unused_entries_.empty()) unused_entries_.emplace_back();
   ticket.entry_ = unused_entries_.begin();
   *ticket.entry_ = &ticket;
   placed_.splice(placed_.end(), unused_entries_, ticket.entry_);
+  ++by_connection_[place.connection];
   take(place);
 }
 
-void Lane::on_answer(const Ticket& ticket, size_t response_bytes, uint64_t now_us) {
+void Lane::on_answer(const Ticket& ticket, bool failed, size_t response_bytes, uint64_t now_us) {
   answered_sequence_ = std::max(answered_sequence_, ticket.sequence_);
   free_abandoned_before(answered_sequence_);
-  // A list that fills neither the link nor the members' CPUs has waited for others, such as writes.
-  const bool harmless = kind_ == Kind::kList && response_bytes <= kBulkBytes && !starved_;
+  // A few lists that fill neither the link nor the members' CPUs have waited for something else, such
+  // as the disk or the leader.
+  const bool harmless = kind_ == Kind::kList && response_bytes <= kBulkBytes && !starved_ &&
+                        ticket.sequence_ > beyond_credit_sequence_;
   const Place& place = ticket.place_;
   const bool like_waiting =
       limit_.has_credit() && ticket.in_burst_ && turns_.are_mostly_like(place);
   limit_.on_answer({.weight = place.weight,
                     .latency_us = now_us - ticket.sent_us_,
                     .alone = ticket.sequence_ > crowded_sequence_,
+                    .failed = failed,
                     .like_waiting = like_waiting,
                     .harmless = harmless,
                     .calls_remain = unanswered_.calls > 0,
@@ -135,7 +145,6 @@ void Lane::on_answer(const Ticket& ticket, size_t response_bytes, uint64_t now_u
 }
 
 void Lane::take(const Place& place) {
-  ++by_connection_[place.connection];
   if (place.light) {
     ++light_by_directory_[place.directory];
     ++light_;
@@ -144,7 +153,6 @@ void Lane::take(const Place& place) {
 }
 
 void Lane::release(const Place& place) {
-  count_down(by_connection_, place.connection);
   if (place.light) {
     count_down(light_by_directory_, place.directory);
     --light_;
@@ -155,13 +163,18 @@ void Lane::release(const Place& place) {
 void Lane::unplace(Ticket& ticket) {
   ticket.state_ = Ticket::State::kUnplaced;
   unused_entries_.splice(unused_entries_.begin(), placed_, ticket.entry_);
+  count_down(by_connection_, ticket.place_.connection);
   release(ticket.place_);
 }
 
-void Lane::free_abandoned_before(uint64_t sequence) {
-  while (!abandoned_.empty() && abandoned_.begin()->first < sequence) {
-    release(abandoned_.begin()->second);
-    abandoned_.erase(abandoned_.begin());
+void Lane::free_abandoned_before(uint64_t sequence, std::optional<size_t> connection) {
+  for (auto each = abandoned_.begin(); each != abandoned_.end() && each->first < sequence;) {
+    if (connection && connection != each->second.connection) {
+      ++each;
+      continue;
+    }
+    release(each->second);
+    each = abandoned_.erase(each);
   }
 }
 
@@ -176,7 +189,7 @@ void Lane::free_silent_places(uint64_t now_us) {
   while (!abandoned_.empty() && is_silent(abandoned_.begin()->second)) {
     free_abandoned_before(abandoned_.begin()->first + 1);
     // Lists and logins run side by side, so under overload all may be abandoned before one is late.
-    if (has_unknown_cost()) limit_.end_credit();
+    if (has_unknown_cost() && !turns_.empty()) limit_.end_credit();
   }
 }
 

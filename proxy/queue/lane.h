@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -70,11 +71,11 @@ class Lane {
   bool has_room(uint32_t weight, uint64_t now_us);
   bool is_light(const Place& place) const;
   void send(Ticket& ticket, bool spare, uint64_t now_us);
-  void on_answer(const Ticket& ticket, size_t response_bytes, uint64_t now_us);
+  void on_answer(const Ticket& ticket, bool failed, size_t response_bytes, uint64_t now_us);
   void take(const Place& place);
   void release(const Place& place);
   void unplace(Ticket& ticket);
-  void free_abandoned_before(uint64_t sequence);
+  void free_abandoned_before(uint64_t sequence, std::optional<size_t> connection = std::nullopt);
   void free_silent_places(uint64_t now_us);
 
   const Kind kind_;
@@ -90,10 +91,11 @@ class Lane {
   uint64_t answered_sequence_ = 0;
   Load unanswered_;                // calls in flight that are not spare, with or without a place
   uint64_t crowded_sequence_ = 0;  // of the last call that took them beyond the minimum
+  uint64_t beyond_credit_sequence_ = 0;  // and beyond the first credit
 
-  // These count both kinds of places. The first leaves out the spare ones.
+  Counts by_connection_;  // of placed_
+  // These also count the abandoned places. The first leaves out the spare ones.
   Load in_flight_;
-  Counts by_connection_;
   Counts light_by_directory_;
   size_t light_ = 0;
 

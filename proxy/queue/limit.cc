@@ -27,9 +27,10 @@ void Limit::on_answer(const Answer& answer, uint64_t now_us) {
   const uint64_t delay_us = answer.latency_us - std::min(answer.latency_us, round_trip_us_);
   // Under load, even the few calls that count as alone delay each other, so they raise the base only
   // if they have to.
-  const bool measures =
-      !answer.calls_wait || answer.latency_us > target_us() || delay_us < base_us_;
-  if (!base_us_ || (answer.alone && measures)) base_us_ = delay_us;
+  const bool slow = answer.latency_us > target_us();
+  const bool measures = slow ? answer.alone || answer.harmless
+                             : answer.alone && (!answer.calls_wait || delay_us < base_us_);
+  if (!answer.failed && (!base_us_ || measures)) base_us_ = delay_us;
   const bool late = answer.latency_us > target_us();
 
   // Late work counts for less. A batch would otherwise be sent again as a whole, and be late again.
@@ -43,7 +44,7 @@ void Limit::on_answer(const Answer& answer, uint64_t now_us) {
     end_credit();
   } else if (has_credit() && answer.like_waiting) {
     // The burst has proved cheap.
-    const uint64_t credit_us = std::max(kGrownCreditUs, allowance_.delay_us(*base_us_));
+    const uint64_t credit_us = std::max(kGrownCreditUs, allowance_.delay_us(base_us_.value_or(0)));
     const uint64_t growth = std::min(credit_us / (delay_us + 1), kMaxGrowth);
     credit_ = std::max(credit_, answered_work_ / kParts * growth);
   }

@@ -24,6 +24,7 @@ class Limit {
     uint32_t weight = 1;
     uint64_t latency_us = 0;
     bool alone = false;         // hardly anything else has been in flight beside it
+    bool failed = false;        // it may have been quicker than a success can be
     bool like_waiting = false;  // the waiting calls probably cost as much as this one
     bool harmless = false;      // if it is late, something else is the cause
     bool calls_remain = false;  // in flight
@@ -71,7 +72,7 @@ class Limit {
   uint64_t round_trip_us_ = 0;
   // The delay that these calls do not cause, such as that of the disk or of other hosts' calls. If
   // it rises beyond T, the limit collapses, calls are alone, and it is measured again. The very
-  // first answer stands in for it.
+  // first success stands in for it.
   std::optional<uint64_t> base_us_;
 };
 

@@ -69,7 +69,8 @@ class Ticket {
 };
 
 enum class Ending : uint8_t {
-  kAnswered,   // by a member, with any status
+  kAnswered,   // by a member
+  kFailed,     // the same, with an error. The member may have skipped most of the work
   kAbandoned,  // its client has left or its deadline has passed
   kOther,      // it says nothing about the members' load
 };

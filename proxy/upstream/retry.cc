@@ -58,7 +58,8 @@ queue::Ending ending_of(const rpc::CallResult* result, bool complete) {
       etcd::errors::kTimedOut.matches(result->status)) {
     return queue::Ending::kAbandoned;
   }
-  return result->executed == rpc::Executed::kYes ? queue::Ending::kAnswered : queue::Ending::kOther;
+  if (result->executed != rpc::Executed::kYes) return queue::Ending::kOther;
+  return result->status.ok() ? queue::Ending::kAnswered : queue::Ending::kFailed;
 }
 
 bool should_retry_watch(std::string_view response, const RetryFacts& facts) {

@@ -150,14 +150,22 @@ TEST(QueueUnderLoad, AClientThatGivesUpAtOnceBuildsNoBacklog) {
 }
 
 TEST(QueueUnderLoad, TheFirstBurstOfExpensiveCallsIsHeld) {
+  constexpr uint64_t kCostUs = 60 * kMs;
   for (const Demand demand : {kList, kLogin}) {
+    const Application load = {
+        .demand = demand, .cost_us = kCostUs, .concurrency = 200, .connections = 200};
+    Simulation at_first;
+    at_first.cores = 2;
+    at_first.add(load);
+    at_first.run(400 * kMs);
+    EXPECT_LE(at_first.peak_at_member, Limit::kCredit / kListWeight);
+
     Simulation simulation;
     simulation.cores = 2;
-    const Application& neighbor = simulation.add(
-        {.demand = demand, .cost_us = 60 * kMs, .concurrency = 200, .connections = 200});
+    const Application& neighbor = simulation.add(load);
     simulation.run(10 * kSecond);
-    EXPECT_LE(simulation.peak_at_member, Limit::kCredit / kListWeight);
-    EXPECT_GE(neighbor.successes.size(), 10 * kSecond * 2 / (60 * kMs) * 9 / 10);
+    EXPECT_LE(simulation.peak_at_member * kCostUs / 2, Limit::kOfReads.max_us * 5 / 4);
+    EXPECT_GE(neighbor.successes.size(), 10 * kSecond * 2 / kCostUs * 9 / 10);
   }
 }
 
@@ -403,6 +411,45 @@ TEST(QueueUnderLoad, ASteadyWriterOnASlowDiskMeetsItsDeadlines) {
       {.demand = kLargePut, .cost_us = 10, .interval_us = 10 * kMs, .timeout_us = kSecond});
   simulation.run(15 * kSecond);
   EXPECT_EQ(writer.failures, 0U);
+}
+
+TEST(QueueUnderLoad, OneQuickAnswerDoesNotMakeASlowDiskLookLikeOverload) {
+  for (const auto& [demand, ending] :
+       {std::pair(kList, Ending::kAnswered), std::pair(kLargePut, Ending::kFailed)}) {
+    Simulation simulation;
+    simulation.sync_us = 100 * kMs;
+    simulation.add(
+        {.demand = demand, .skips_sync = true, .ending = ending, .concurrency = 1, .max_calls = 1});
+    const Application& client = simulation.add({.demand = demand,
+                                                .cost_us = 10,
+                                                .interval_us = 5 * kMs,
+                                                .timeout_us = 500 * kMs,
+                                                .from_us = kSecond});
+    simulation.run(10 * kSecond);
+    EXPECT_EQ(client.failures, 0U) << name_of(demand.kind);
+  }
+}
+
+TEST(QueueUnderLoad, AClientThatHasCanceledABurstCanSendAnother) {
+  for (const uint64_t pause_us : {100 * kMs, 5 * kSecond}) {
+    Simulation simulation;
+    simulation.round_trip_us = 20 * kMs;
+    Application burst = {.demand = kList, .concurrency = 20, .max_calls = 20, .timeout_us = kMs};
+    simulation.add(burst);
+    burst.timeout_us = kNever;
+    burst.from_us = pause_us;
+    const Application& again = simulation.add(burst);
+    simulation.run(pause_us + 2 * kSecond);
+    EXPECT_LE(again.latency_us(1), 70 * kMs) << pause_us;
+  }
+}
+
+TEST(QueueUnderLoad, AFloodOfSmallListsDelaysNobody) {
+  Simulation simulation;
+  simulation.add({.demand = kList, .cost_us = 500, .concurrency = 3000});
+  const Application& other = simulation.add(bystander());
+  simulation.run(10 * kSecond);
+  EXPECT_LE(other.latency_us(0.99, kFirstBurstUs), 100 * kMs);
 }
 
 TEST(QueueUnderLoad, FullSpeedReturnsWithinASecondOfAStall) {

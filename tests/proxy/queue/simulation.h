@@ -24,6 +24,8 @@ struct Application {
   Demand demand;
   uint64_t cost_us = 100;  // of the member's capacity
   size_t response_bytes = 100;
+  bool skips_sync = false;  // as a serializable read does, or a write that is refused
+  Ending ending = Ending::kAnswered;
   bool streams = false;      // parts of the response arrive all the time
   size_t concurrency = 0;    // calls that it keeps open
   uint64_t interval_us = 0;  // or the time between calls, whatever became of them
@@ -156,15 +158,17 @@ class Simulation {
     const uint64_t cost_us = call.application->cost_us;
     uint64_t& core = *std::ranges::min_element(core_free_us_);
     core = std::max(core, now_us_ + round_trip_us / 2) + cost_us / 2 + random_() % (cost_us + 1);
-    uint64_t done_us = sync_us == 0 ? core : (core / sync_us + 2) * sync_us;
-    if (at_member_ > 1) done_us += more_syncs * sync_us;
+    uint64_t done_us = core;
+    if (sync_us != 0 && !call.application->skips_sync) {
+      done_us = (core / sync_us + 2 + (at_member_ > 1 ? more_syncs : 0)) * sync_us;
+    }
     if (done_us >= stall_from_us) done_us = std::max(done_us, stall_until_us);
     for (uint64_t us = now_us_; call.application->streams && us < done_us; us += 200 * kMs) {
       at(us, [this, &call] { FairQueue::on_progress(call, now_us_); });
     }
     at(done_us + round_trip_us / 2, [this, &call] {
       --at_member_;
-      end(call, Ending::kAnswered);
+      end(call, call.application->ending);
     });
   }
 

@@ -102,7 +102,7 @@ TEST(EndingOf, OnlyAnAnswerOrAnAbandonedCallShowsTheLoad) {
   const Status late(StatusCode::kDeadlineExceeded, "late");
   for (const Case& c : {
            Case{Status(), Executed::kYes, false, kAnswered},
-           Case{etcd::errors::kCompacted.status(), Executed::kYes, false, kAnswered},
+           Case{etcd::errors::kCompacted.status(), Executed::kYes, false, kFailed},
            Case{late, Executed::kMaybe, true, kAnswered},
            Case{late, Executed::kMaybe, false, kAbandoned},
            Case{etcd::errors::kTimedOut.status(), Executed::kYes, false, kAbandoned},
