@@ -38,7 +38,7 @@ gatehouse_merge(unit_member_backup common_archive_format member_backup_format me
 gatehouse_merge(unit_member_peers member_admin member_bootstrap member_history member_integrity member_peers member_usage)
 gatehouse_merge(unit_member_run member_autopilot member_autopilot_policy member_run)
 
-gatehouse_merge(unit_proxy_upstream proxy_identity proxy_limits proxy_queue proxy_upstream)
+gatehouse_merge(unit_proxy_upstream proxy_identity proxy_limits proxy_queue proxy_quota proxy_upstream)
 gatehouse_merge(unit_proxy_mirror proxy_feed proxy_keys proxy_mirror proxy_mirrored_records)
 gatehouse_merge(unit_proxy_dns proxy_sources proxy_dns proxy_dns_message proxy_dns_records proxy_key_space)
 gatehouse_merge(unit_proxy_options proxy_declarations proxy_options proxy_templates proxy_templates_render proxy_upgrade)
@@ -64,7 +64,7 @@ gatehouse_merge(tests_member member_admin_test member_api_lock_election_test tes
                 test_member_integrity test_member_options test_member_peer_proof test_member_raft test_member_snap test_member_usage
                 test_member_wal)
 gatehouse_merge(tests_proxy test_proxy_agent test_proxy_sources test_proxy_dns test_proxy_key_space test_proxy_layer4
-                test_proxy_limits test_proxy_mirror_decision test_proxy_options test_proxy_advertise test_proxy_reload
+                test_proxy_limits test_proxy_quota test_proxy_mirror_decision test_proxy_options test_proxy_advertise test_proxy_reload
                 test_proxy_templates test_proxy_upgrade test_proxy_waves)
 gatehouse_merge(tests_tools crash_ledger_test test_ctl test_ctl_transfer)
 gatehouse_merge(tests_member_store test_member_backend test_member_lease test_member_mvcc test_member_watch)

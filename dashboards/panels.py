@@ -214,8 +214,20 @@ STORE = Dashboard("gatehouse-store", "Gatehouse / Store", MEMBER_JOBS, (
             for name, word in (("lease_granted", "granted"), ("lease_revoked", "revoked"),
                                ("lease_renewed", "renewed"), ("server_lease_expired", "expired"))),
               "Renewals are counted by the leader. A spike in expirations means clients crashed or cannot reach it."),
+        Panel("Open leases", LINES, "short",
+              (("etcd_debugging_lease_granted_total{@} - etcd_debugging_lease_revoked_total{@}", "{{instance}}"),),
+              "Granted less revoked, since the member started. A steady rise is a leak; the proxy's dashboard names the client."),
     )),
 ))
+
+NAMES_HIDDEN = "A proxy whose clients have credentials exports only its total, as (other). Run gatehousectl top --window 1h there."
+
+
+def heaviest(metric: str, tables: tuple[str, ...] = ("prefix", "client")) -> tuple[tuple[str, str], ...]:
+    """A prefix is summed over all proxies, while a client belongs to one."""
+    groups = {"prefix": ("name", "{{name}}"), "client": ("instance, name", "{{name}} at {{instance}}")}
+    return tuple((f'topk(10, sum by ({groups[table][0]}) ({metric}{{@,by="{table}"}}))', groups[table][1]) for table in tables)
+
 
 PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
     ("Upstream members", (
@@ -262,6 +274,14 @@ PROXY = Dashboard("gatehouse-proxy", "Gatehouse / Proxy", PROXY_JOBS, (
               "Calls that a proxy holds so that they do not overload the members. Its page /debug/held names the clients."),
         Panel("Time spent waiting", LINES, "s", quantiles("gatehouse_proxy_queue_wait_seconds", "instance", "{{instance}}"),
               "Of the calls that had to wait for their turn.", no_value=NONE_REPORTED),
+    )),
+    ("Heaviest clients and prefixes", (
+        Panel("Bytes written", LINES, "bytes", heaviest("gatehouse_proxy_top_written_bytes"), f"Within the last hour. {NAMES_HIDDEN}"),
+        Panel("Writes refused near the quota", LINES, "ops", ((rate("gatehouse_proxy_quota_refused_writes_total", "instance"), "{{instance}}"),),
+              "The proxy's log names the directory, the user and the program."),
+        Panel("Leases granted", LINES, "short", heaviest("gatehouse_proxy_top_granted_leases", ("client",)),
+              f"Within the last hour. {NAMES_HIDDEN}"),
+        Panel("Open watches", LINES, "short", heaviest("gatehouse_proxy_top_watches"), NAMES_HIDDEN),
     )),
     ("Mirrors: reads", (
         Panel("Mirror hit ratio", STAT, "percentunit",

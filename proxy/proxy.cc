@@ -11,6 +11,7 @@
 #include "common/loop/signals.h"
 #include "common/metrics/limits.h"
 #include "common/rpc/memory_budget.h"
+#include "proxy/heaviest.h"
 #include "proxy/node.h"
 #include "proxy/options/data_directory.h"
 #include "proxy/reload.h"
@@ -35,6 +36,7 @@ Status run(Options options, const std::function<ParsedOptions()>& parse,
   metrics::add_dropped_log_lines(registry, [logger] { return logger.dropped_lines(); });
   GATEHOUSE_RETURN_IF_ERROR(node.start());
 
+  HistoryUpdates history(loop, node.routes());
   Reload reload(loop, options,
                 {parse,
                  [&](const std::string& route, const Destination& changed) {

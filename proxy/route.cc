@@ -16,6 +16,7 @@
 #include "proxy/key_space/confined.h"
 #include "proxy/mirrored_records.h"
 #include "proxy/upstream/releases.h"
+#include "proxy/usage/refused_writers.h"
 
 namespace gatehouse::proxy {
 
@@ -96,11 +97,12 @@ const char* cause_of_denial(const Shared& shared) {
                                            : "the proxy's --user cannot sign in";
 }
 
-// Anyone may read these, so they name only configured prefixes, files and services, as the metrics
+// Anyone may read these, so they name only configured prefixes, files and services, and anonymous writers, as the metrics
 // do. DNS reports on its own mirror.
-std::vector<std::string> other_problems(const Shared& shared) {
+std::vector<std::string> other_problems(const Shared& shared, uint64_t now_ms) {
   std::vector<std::string> problems;
   if (shared.name.empty()) problems = shared.process.host_problems();
+  problems.append_range(usage::quota_problems(shared.brake, now_ms));
   const auto list = shared.mirrors.list();
   for (const auto& each : *list) {
     if (each->automatic() || shared.mirrors.is_internal(*each)) continue;
@@ -145,6 +147,10 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
           [&] {
             upstream::Options upstream = options.upstream;
             upstream.table = &shared.endpoints;
+            upstream.brake = &shared.brake;
+            upstream.http_dialer_for = [this](const std::string& address) -> net::Dialer& {
+              return dialer_for(address, http_tls_);
+            };
             upstream.voucher = shared.voucher.get();
             if (shared.account) upstream.account = &*shared.account;
             upstream.verifies_account = upstream.first_loop;
@@ -174,7 +180,7 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
                    }),
       admin_{upstream_, http_dialer_, shared.process.shutting_down,
              [&shared] { return dns_access_problem(shared.mirrors); },
-             [&shared] { return other_problems(shared); }} {
+             [&shared, &loop] { return other_problems(shared, loop.now_ms()); }} {
   if (tracer != nullptr) server_.trace_with(*tracer);
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);

@@ -36,6 +36,7 @@
 #include "proxy/key_space/key_space.h"
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
+#include "proxy/quota/shared_brake.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/endpoint_table.h"
 #include "proxy/upstream/member_sync.h"
@@ -47,7 +48,7 @@ namespace gatehouse::proxy {
 
 struct RouteOptions {
   std::vector<std::string> hosts;  // whose requests are its own; canonical
-  upstream::Options upstream;      // the route adds its dialers, account, voucher and table
+  upstream::Options upstream;      // the route adds its dialers, account, voucher, table and brake
   rpc::SubchannelOptions connection;
   api::Options services;
   rpc::ServerLimits server;
@@ -82,6 +83,7 @@ struct Shared {
   metrics::Registry& registry;
   const upstream::Metrics upstream_metrics{registry};
   upstream::EndpointTable endpoints;
+  quota::SharedBrake brake;
   const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest",
                                          options.idle_method_metrics};
   usage::RouteUsage usage{process.local_clients};
@@ -146,7 +148,8 @@ class Route {
   CallLog call_log_;
   usage::Recorder recorder_{
       loop_, *shared_.usage.meter,
-      usage::recorder_options(shared_.usage, voucher(), shared_.process.audit.get(), shared_.name)};
+      usage::recorder_options(shared_.usage, voucher(), shared_.process.audit.get(), shared_.name,
+                              shared_.brake, shared_.logger)};
   rpc::LastingCalls waiting_calls_;
   std::optional<env::Timer> waiting_calls_timer_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace

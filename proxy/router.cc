@@ -18,6 +18,7 @@
 #include "etcd/v2keys/service.h"
 #include "proxy/admin/admin.h"
 #include "proxy/admin/members_page.h"
+#include "proxy/heaviest.h"
 #include "proxy/identity/certificate_users.h"
 #include "proxy/options/options.h"
 #include "proxy/queued_requests.h"
@@ -42,6 +43,7 @@ Router::Router(loop::EventLoop& loop, size_t index, Process& process, HostState&
     : loop_(loop),
       process_(process),
       host_(host),
+      all_routes_(routes),
       to_collector_(loop, {}),
       spans_(tracing ? std::make_unique<otlp::Exporter>(loop, entropy_, to_collector_, *tracing,
                                                         process.logger, process.registry)
@@ -121,8 +123,9 @@ Router::Table Router::make_table() {
       {{{"/metrics"}, kAny, kPublic, {.metrics_port = true}}, ask_members(admin::start_fetch)},
       {{{"/proxy/metrics"}, kAny, kPublic, {.metrics_port = true, .without_cluster = true}},
        [this](auto& stream, Route*) {
-         return web::answer_now(stream, {.content_type = metrics::kTextContentType,
-                                         .body = process_.registry.serialize()});
+         return web::answer_now(
+             stream, {.content_type = metrics::kTextContentType,
+                      .body = process_.registry.serialize() + heaviest_metrics(all_routes_)});
        }},
       {{{"/usage/top", "/usage/du"}, kGet, kAsCaller, {.no_cors = true}},
        [](auto& stream, Route* route) { return usage::start_page(stream, route->local()); }},

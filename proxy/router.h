@@ -107,6 +107,7 @@ class Router {
   loop::EventLoop& loop_;
   Process& process_;
   HostState& host_;
+  const Routes& all_routes_;
   env::SystemEntropy entropy_;
   net::TcpDialer to_collector_;
   std::unique_ptr<otlp::Exporter> spans_;  // where they are wanted

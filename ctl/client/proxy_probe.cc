@@ -6,6 +6,7 @@
 #include "common/base/text_list.h"
 #include "ctl/client/http_get.h"
 #include "ctl/client/network.h"
+#include "etcd/usage/quota_lines.h"
 
 namespace gatehouse::ctl {
 
@@ -33,6 +34,11 @@ ProxyProblems parse_proxy_problems(std::string_view body) {
       problems.user = std::move(line);
     } else if (line.starts_with("DNS ")) {
       problems.dns = std::move(line);
+    } else if (line.starts_with(usage::kRefusedWriterLine)) {
+      line.erase(0, usage::kRefusedWriterLine.size());
+      problems.refused_writers.push_back(line.substr(0, line.rfind("; ")));
+    } else if (line.starts_with(usage::kUnguardedQuotaLine)) {
+      problems.unguarded_quota = line.substr(usage::kUnguardedQuotaLine.size());
     }
   }
   return problems;

@@ -28,6 +28,8 @@ struct ProxyProblems {
 
   std::vector<std::string> declarations;  // "declaration rejected: FILE:LINE"
   std::vector<std::string> services;      // "service not registered: ID: cause"
+  std::vector<std::string> refused_writers;  // see etcd/usage/quota_lines.h
+  std::string unguarded_quota;               // the cause
 
   // All of `members` in one line.
   std::string member_list() const;

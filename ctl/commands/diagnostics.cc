@@ -30,8 +30,10 @@ std::vector<Command> diagnostic_commands() {
            "client, user and key prefix. A proxy adds its own traffic, including what its "
            "mirrors answered. Requires the root role.",
        .flags = {{"limit", FlagKind::kUint, "10", "rows per table (at most 1000)"},
-                 {"sort", FlagKind::kString, "requests", "order: requests, bytes or watches"},
-                 {"window", FlagKind::kDuration, "1m0s", "how far to look back (at most 1m)"}},
+                 {"sort", FlagKind::kString, "requests",
+                  "order: requests, bytes, watches, written or leases"},
+                 {"window", FlagKind::kDuration, "1m0s",
+                  "how far to look back (at most 1m at a member, and 2h at a proxy)"}},
        .run = run_top,
        .word_count = 0},
   };

@@ -12,6 +12,7 @@
 #include "ctl/doctor/thresholds.h"
 #include "ctl/doctor/trust.h"
 #include "etcd/releases.h"
+#include "etcd/usage/quota_lines.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -20,6 +21,7 @@ constexpr double kSecondsPerDay = 86'400;
 // These limits are stricter than the critical alerts, so that they warn earlier.
 constexpr double kExpiryProblemSeconds = 7 * kSecondsPerDay;
 constexpr double kQuotaProblemShare = 0.9;
+constexpr double kUncompactedShare = 0.25;
 constexpr double kMinSyncSamples = 100;
 constexpr double kDiskHeadroomBytes = 256e6;  // for new WAL segments
 constexpr double kMaxSnapshotFailures = 1;
@@ -102,6 +104,7 @@ class Diagnosis {
       if (auto histories = diagnose_histories(survey_)) findings_.push_back(*std::move(histories));
       check_lag();
       check_disks();
+      check_compaction(now_unix_s);
       check_quota();
       compare_quotas();
       check_backup();
@@ -247,6 +250,18 @@ class Diagnosis {
       for (const std::string& service : proxy.problems.services) {
         problem("proxy", proxy.endpoint + ": " + service,
                 "remove that cause; the proxy keeps trying");
+      }
+      for (const std::string& writer : proxy.problems.refused_writers) {
+        problem("proxy", proxy.endpoint + ": " + std::string(usage::kRefusedWriterLine) + writer,
+                std::string(usage::kRefusedWriterRemedy));
+      }
+      if (!proxy.problems.unguarded_quota.empty()) {
+        note(
+            "proxy",
+            proxy.endpoint + " cannot stop a writer from filling the database: " +
+                proxy.problems.unguarded_quota,
+            "let the proxy read the members' status and, before etcd 3.6, /metrics on their client "
+            "URLs");
       }
       if (!proxy.problems.user.empty()) {
         problem("proxy", proxy.endpoint + ": " + proxy.problems.user,
@@ -455,6 +470,29 @@ class Diagnosis {
     note("quota", "the quotas differ, and the smallest limits the whole cluster: " + list,
          "set the same --quota-backend-bytes on all members, as in "
          "docs/recovery.md#raise-the-quota");
+  }
+
+  void check_compaction(double now_unix_s) {
+    for (const SurveyedMember& member : members_) {
+      const auto mvcc = [&member](const std::string& name) {
+        return member.metrics.value("etcd_debugging_mvcc_" + name);
+      };
+      const std::optional<double> compacted = mvcc("compact_revision");
+      if (!member.status || !compacted || quota_of(member) <= 0) continue;
+      const double share = static_cast<double>(member.status->dbsizeinuse()) / quota_of(member);
+      const double kept =
+          static_cast<double>(member.status->header().revision()) - std::max(*compacted, 0.0);
+      // A member knows only the time of a compaction since its start.
+      const double idle_s = now_unix_s - mvcc("db_compaction_last").value_or(0);
+      const bool lapsed = mvcc("db_compaction_last") > 0.0 && idle_s > kSecondsPerDay;
+      if (share < kUncompactedShare || (*compacted > 0 && !lapsed)) continue;
+      return note("quota",
+                  "nothing has been compacted" + (lapsed ? " for " + time_text(idle_s) : "") +
+                      ", and " + rounded(kept) + " revisions take " + rounded(share * 100) +
+                      "% of the quota",
+                  "set --auto-compaction-retention=1h on every member, as in "
+                  "docs/operate.md#compact-and-defragment");
+    }
   }
 
   void check_quota() {

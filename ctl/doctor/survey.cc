@@ -23,6 +23,8 @@
 #include "etcd/releases.h"
 #include "etcd/transcode/transcoder.h"
 #include "etcd/ui/members.h"
+#include "etcd/usage/quota_lines.h"
+#include "etcd/usage/report.h"
 
 namespace gatehouse::ctl {
 namespace {
@@ -98,6 +100,16 @@ std::string identity_of(const EndpointProbe& probe) {
          std::to_string(probe.status.header().revision()) + ")";
 }
 
+// A proxy names the writers that have credentials only to root.
+void name_refused_writers(Client& proxy, std::vector<std::string>& writers) {
+  constexpr Method<gatehousepb::TopRequest, gatehousepb::TopResponse> kTop{usage::kTopPath};
+  gatehousepb::TopResponse top;
+  if (!std::ranges::contains(writers, usage::kHiddenWriter)) return;
+  if (!proxy.call(kTop, {}, &top).ok() || top.refused().empty()) return;
+  writers.clear();
+  for (const gatehousepb::RefusedRow& row : top.refused()) writers.push_back(usage::describe(row));
+}
+
 EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint) {
   EndpointProbe probe;
   probe.endpoint = endpoint;
@@ -132,6 +144,9 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
       client.ok() ? (*client)->call(rpc::kStatus, request, &probe.status) : client.status();
   if (probe.error.ok()) probe.client = *std::move(client);
   metrics.get();
+  if (probe.client && probe.readiness) {
+    name_refused_writers(*probe.client, probe.readiness->problems.refused_writers);
+  }
   return probe;
 }
 

@@ -145,6 +145,18 @@ groups:
           action: Defragment that member when the load is low.
   - name: gatehouse-member
     rules:
+      - alert: GatehouseDatabaseFillingFast
+        expr: >-
+          predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|gatehouse-member).*"}[5m], 1800)
+          > etcd_server_quota_backend_bytes{job=~".*(etcd|gatehouse-member).*"}
+          and deriv(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|gatehouse-member).*"}[5m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The database will reach its quota within half an hour.
+          description: "{{ $labels.instance }} is projected to reach {{ $value | humanize1024 }}B."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-size'
+          action: Find the writer under "Heaviest clients and prefixes" on the proxies' dashboard, or with `gatehousectl top --sort written`.
       - alert: GatehouseNoSpaceAlarm
         expr: max by (job) (etcd_debugging_server_alarms{alarm_type="NOSPACE"}) == 1
         for: 1m

@@ -75,6 +75,14 @@ groups:
           description: "On average, {{ $value | humanize }} calls are waiting in {{ $labels.instance }}."
           runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#proxy-availability'
           action: Find the client in the proxy's log or at /debug/held, and reduce its load.
+      - alert: GatehouseProxyRefusesWriter
+        expr: increase(gatehouse_proxy_quota_refused_writes_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A proxy refuses an application's writes, because they would fill the database.
+          description: "{{ $labels.instance }} has refused {{ $value | humanize }} writes in five minutes."
+          runbook_url: '{{ or $externalLabels.gatehouse_docs "file:///usr/share/doc/gatehouse-tools/docs" }}/alerts.md#database-size'
+          action: The proxy's log and `gatehousectl top` name the writer. Stop it, or compact; it resumes by itself.
       - alert: GatehouseProxyMemberSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, endpoint, le) (label_replace(

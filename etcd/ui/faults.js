@@ -133,6 +133,14 @@ function* upstreamFaults(metrics, warnings) {
   if (dns) yield banner("bad", "This proxy cannot serve DNS", dns);
 }
 
+// The lines are those of etcd/usage/quota_lines.h.
+function* refusedWriterFaults(warnings) {
+  const writers = warnings.flatMap((line) => /^writes are refused near the quota: (.*); /.exec(line)?.[1] ?? []);
+  if (writers.length === 0) return;
+  yield banner("bad", "This proxy refuses a writer that would fill the database",
+               `${writers.join("\n")}\nSee Usage. Stop the writer, or compact: it resumes by itself once there is room.`);
+}
+
 function* mirrorFaults(metrics, warnings) {
   const causes = warnings.flatMap((line) => /^mirror (.*)/.exec(line)?.[1] ?? []);
   const withCause = (prefix) => causes.find((cause) => cause.startsWith(`${prefix}: `)) ?? prefix;
@@ -151,6 +159,7 @@ export function* proxyFaults(metrics, readiness = []) {
   if (metrics.value("gatehouse_proxy_declarations_rejected")) yield banner("warn", "Declarations were rejected", "See This proxy.");
   const outdated = listWhere(metrics, "gatehouse_proxy_template_current", "file", isZero);
   if (outdated) yield banner("warn", "Templates are out of date", outdated);
+  yield* refusedWriterFaults(readiness);
   yield* mirrorFaults(metrics, readiness);
   yield* processFaults(metrics, "this proxy");
 }

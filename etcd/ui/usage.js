@@ -42,7 +42,9 @@ const askTop = reporting("top-note", "the usage", async (isLatest) => {
     ...[row.received_bytes, row.sent_bytes].map((each) => numberCell(formatBytes(perSecond(each)))), numberCell(formatCount(row.watches))]})));
   const missing = (answer.members ?? []).filter((each) => each.error).map(({name, error}) => `${name} is not included: ${error}.`);
   const ofCluster = table === answer.cluster;
-  return ofCluster ? missing.join(" ") : "These are the requests to this proxy, including those that its cache answers.";
+  const refused = (answer.refused ?? []).map(({directory, user, client}) =>
+    `Near the quota, this proxy refuses the writes of ${client}${user && ` as ${user}`} to ${directory}.`);
+  return [...refused, ...ofCluster ? missing : ["These are the requests to this proxy, including those that its cache answers."]].join(" ");
 });
 
 // This scans the database, so it runs only when the user asks, never on a timer or on opening a URL.
@@ -52,7 +54,7 @@ const measureSpace = reporting("du-note", "the space in use", async (isLatest) =
   saveSelection();
   $("du-up").hidden = $("du-prefix").value === "";
   const prefix = Array.from(unescapedBytes($("du-prefix").value), (byte) => "%" + byte.toString(16).padStart(2, "0")).join("");
-  const {total, rows, revision, live_only: liveOnly} = await getAsRoot(`/usage/du?depth=1&limit=50&prefix=${prefix}`, SCAN_TIMEOUT_MS);
+  const {total, rows, revision, live_only: liveOnly, file_bytes: fileBytes} = await getAsRoot(`/usage/du?depth=1&limit=50&prefix=${prefix}`, SCAN_TIMEOUT_MS);
   if (!isLatest()) return "";
   setRows($("du"), rows.map((row) => ({key: row.prefix ?? "", cells: [
     {...wrappedCell(row.name, "mono"), href: row.name.endsWith("/") ? "#du" : ""}, numberCell(formatCount(row.keys)),
@@ -60,7 +62,7 @@ const measureSpace = reporting("du-note", "the space in use", async (isLatest) =
     ...[formatCount(row.history_revisions), formatBytes(row.history_bytes)].map((text) => numberCell(liveOnly ? "–" : text))]})));
   reveal("du");
   const live = `${formatCount(total.keys)} keys, ${formatBytes(total.live_bytes)} live`;
-  return liveOnly ? `${live} at revision ${revision}. etcd does not show the size of its history.`
+  return liveOnly ? `${live} at revision ${revision}, in a file of ${formatBytes(fileBytes)}. etcd does not show the size of its history.`
     : `${live} and ${formatBytes(total.history_bytes)} of history at revision ${revision}`;
 });
 

@@ -7,6 +7,7 @@
 #include "common/codec/proto_fields.h"
 #include "common/codec/varint.h"
 #include "etcd/access/credentials.h"
+#include "etcd/errors.h"
 #include "etcd/fields.h"
 #include "etcd/usage/forwarded.h"
 #include "proto/rpc.pb.h"
@@ -298,6 +299,13 @@ void CallRecord::end(const Status& status) {
   // Canceling is the normal way to end a stream.
   const bool closed = method_.streams && status.code() == StatusCode::kCanceled;
   if (!status.ok() && !closed) ++pending_.errors;
+  if (status.ok() && category_ == Category::kWrite) {
+    pending_.written_bytes = pending_.received_bytes;
+    pending_.leases = method_.grants_lease ? 1 : 0;
+  }
+  if (!status.ok() && recorder_.options().on_no_space && etcd::errors::kNoSpace.matches(status)) {
+    recorder_.options().on_no_space(user_.view(), peer_, recorder_.now_ms());
+  }
   if (pending_.requests > 0 || pending_.errors > 0) flush(prefix_.view());
   if (entry_ && (!watches_ || is_refusal(status))) audit(status);
   if (!watches_) return;

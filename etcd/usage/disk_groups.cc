@@ -24,6 +24,8 @@ void fill_row(gatehousepb::DiskUsageRow& row, const DiskGroups::Sizes& sizes) {
   row.set_live_bytes(sizes.live_bytes);
   row.set_history_revisions(sizes.history_revisions);
   row.set_history_bytes(sizes.history_bytes);
+  row.set_writes(sizes.writes);
+  row.set_written_bytes(sizes.written_bytes);
 }
 
 }  // namespace
@@ -33,6 +35,8 @@ void DiskGroups::Sizes::add(const Sizes& more) {
   live_bytes += more.live_bytes;
   history_revisions += more.history_revisions;
   history_bytes += more.history_bytes;
+  writes += more.writes;
+  written_bytes += more.written_bytes;
 }
 
 void DiskGroups::add(std::string_view key, const Sizes& sizes) {
@@ -40,7 +44,7 @@ void DiskGroups::add(std::string_view key, const Sizes& sizes) {
   if (const auto found = groups_.find(group); found != groups_.end())
     return found->second.add(sizes);
   if (fixed_) return other_.add(sizes);
-  if (groups_.size() >= max_groups_) keep_largest(max_groups_ / 2);
+  if (groups_.size() >= max_groups_) keep_largest(max_groups_ / 2, UINT64_MAX);
   groups_.emplace(group, sizes);
 }
 
@@ -50,11 +54,11 @@ void DiskGroups::recount() {
   for (auto& [name, sizes] : groups_) sizes = {};
 }
 
-gatehousepb::DiskUsageResponse DiskGroups::finish(int64_t revision) {
+gatehousepb::DiskUsageResponse DiskGroups::finish(int64_t revision, uint64_t unexplained_bytes) {
   gatehousepb::DiskUsageResponse response;
   response.set_revision(revision);
   Sizes total;
-  for (const auto& group : keep_largest(request_.limit())) {
+  for (const auto& group : keep_largest(request_.limit(), unexplained_bytes)) {
     gatehousepb::DiskUsageRow& row = *response.add_rows();
     row.set_prefix(request_.prefix() + group->first);
     fill_row(row, group->second);
@@ -66,13 +70,18 @@ gatehousepb::DiskUsageResponse DiskGroups::finish(int64_t revision) {
   return response;
 }
 
-std::vector<NameMap<DiskGroups::Sizes>::iterator> DiskGroups::keep_largest(size_t count) {
+std::vector<NameMap<DiskGroups::Sizes>::iterator> DiskGroups::keep_largest(
+    size_t count, uint64_t unexplained_bytes) {
+  const auto weight = [unexplained_bytes](const Sizes& sizes) {
+    const uint64_t replaced = sizes.written_bytes - std::min(sizes.written_bytes, sizes.live_bytes);
+    return sizes.bytes() + std::min(replaced, unexplained_bytes);
+  };
   std::vector<NameMap<Sizes>::iterator> sorted;
   sorted.reserve(groups_.size());
   for (auto group = groups_.begin(); group != groups_.end(); ++group) sorted.push_back(group);
-  std::sort(sorted.begin(), sorted.end(), [](auto a, auto b) {
-    if (a->second.bytes() == b->second.bytes()) return a->first < b->first;
-    return a->second.bytes() > b->second.bytes();
+  std::sort(sorted.begin(), sorted.end(), [&weight](auto a, auto b) {
+    if (weight(a->second) == weight(b->second)) return a->first < b->first;
+    return weight(a->second) > weight(b->second);
   });
   for (; sorted.size() > count; sorted.pop_back()) {
     other_.add(sorted.back()->second);

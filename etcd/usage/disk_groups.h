@@ -21,6 +21,8 @@ class DiskGroups {
     uint64_t live_bytes = 0;
     uint64_t history_revisions = 0;
     uint64_t history_bytes = 0;
+    uint64_t writes = 0;
+    uint64_t written_bytes = 0;
 
     uint64_t bytes() const { return live_bytes + history_bytes; }
     void add(const Sizes& more);
@@ -37,11 +39,13 @@ class DiskGroups {
   // Starts again from zero, and counts only the groups that it has now.
   void recount();
 
-  gatehousepb::DiskUsageResponse finish(int64_t revision);
+  // A group ranks by its bytes, plus what has been written beyond its live bytes. That may have been
+  // compacted long ago, so at most `unexplained_bytes` of it count.
+  gatehousepb::DiskUsageResponse finish(int64_t revision, uint64_t unexplained_bytes = 0);
 
  private:
   // Moves the others to other_, and returns those that remain, largest first.
-  std::vector<NameMap<Sizes>::iterator> keep_largest(size_t count);
+  std::vector<NameMap<Sizes>::iterator> keep_largest(size_t count, uint64_t unexplained_bytes);
 
   const gatehousepb::DiskUsageRequest request_;
   const size_t max_groups_;

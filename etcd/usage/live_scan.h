@@ -1,17 +1,20 @@
 // LiveScan: `du` for members that do not have the Usage service. It reads the keys in pages, and so
-// cannot see their history.
+// cannot see their history. The keys' versions show how much has been written.
 //
 //   while (!scan.done()) call Range as scan.pager() says, and pass the outcome to scan.take()
 //
 // Pure; one thread at a time.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "common/base/prefix.h"
 #include "etcd/client/pager.h"
 #include "etcd/usage/disk_groups.h"
+#include "proto/rpc.pb.h"
 
 namespace gatehouse::usage {
 
@@ -33,15 +36,24 @@ class LiveScan {
     if (!outcome.ok()) return pager_.shrink(outcome) ? Status() : outcome;
     const auto count = [this](const etcd::KeyValue& pair, std::string_view) {
       if (!pair.key.starts_with(prefix_)) return;
-      groups_.add(pair.key, {.keys = 1, .live_bytes = pair.key.size() + pair.value.size()});
+      const uint64_t bytes = pair.key.size() + pair.value.size();
+      const auto writes = static_cast<uint64_t>(pair.version);
+      live_bytes_ += bytes;
+      groups_.add(
+          pair.key,
+          {.keys = 1, .live_bytes = bytes, .writes = writes, .written_bytes = writes * bytes});
     };
     return pager_.read(page, count).status();
   }
 
   // Once it is done.
-  gatehousepb::DiskUsageResponse response() {
-    gatehousepb::DiskUsageResponse response = groups_.finish(pager_.revision());
+  gatehousepb::DiskUsageResponse response(const etcdserverpb::StatusResponse& member) {
+    const auto in_use = static_cast<uint64_t>(member.dbsizeinuse());
+    gatehousepb::DiskUsageResponse response =
+        groups_.finish(pager_.revision(), in_use - std::min(in_use, live_bytes_));
     response.set_live_only(true);
+    response.set_file_bytes(static_cast<uint64_t>(member.dbsize()));
+    response.set_bytes_in_use(in_use);
     return response;
   }
 
@@ -49,6 +61,7 @@ class LiveScan {
   const std::string prefix_;
   client::Pager pager_;
   DiskGroups groups_;
+  uint64_t live_bytes_ = 0;
 };
 
 }  // namespace gatehouse::usage

@@ -56,7 +56,8 @@ void Meter::Shard::remove_watch(const TrafficNames& names) {
   }
 }
 
-void Meter::Shard::add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_period) const {
+void Meter::Shard::add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_period,
+                          uint64_t end_period) const {
   // The event loop waits for the lock, so it is held only to copy one period.
   std::array<std::vector<std::pair<std::string, Counts>>, 3> copies;
   const auto add_copies = [&] {
@@ -68,13 +69,14 @@ void Meter::Shard::add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_p
   for (size_t index = 0; index < kPeriods; ++index) {
     MutexLock lock(mutex_);
     const Period& period = periods_[index];
-    if (period.number < first_period) continue;
+    if (period.number < first_period || period.number >= end_period) continue;
     for (size_t i = 0; i < copies.size(); ++i) {
       copies[i].assign(period.tables[i].rows().begin(), period.tables[i].rows().end());
     }
     lock.unlock();
     add_copies();
   }
+  if (end_period != UINT64_MAX) return;
   MutexLock lock(mutex_);
   for (size_t i = 0; i < copies.size(); ++i) {
     for (const auto& [name, count] : watches_[i]) {
@@ -94,23 +96,29 @@ gatehousepb::Traffic Meter::report(uint64_t now_ms, const gatehousepb::TopReques
                                    const FindLocalClient& find) const {
   const uint64_t first_period =
       (now_ms - std::min(now_ms, request.window_seconds() * 1000)) / kPeriodMs;
+  return sum(now_ms, first_period, UINT64_MAX, find).top(request);
+}
+
+TrafficSum Meter::sum(uint64_t now_ms, uint64_t first_period, uint64_t end_period,
+                      const FindLocalClient& find) const {
   TrafficSum sum;
   std::array<NameMap<Counts>, 3> counted;
   MutexLock lock(mutex_);
   for (const Shard& shard : shards_) {
-    shard.add_to(counted, first_period);
-    const uint64_t from_ms = std::clamp(shard.started_ms_, first_period * kPeriodMs, now_ms);
+    shard.add_to(counted, first_period, end_period);
+    const uint64_t from_ms =
+        std::min(std::max(shard.started_ms_, first_period * kPeriodMs), now_ms);
     sum.window_ms = std::max(sum.window_ms, now_ms - from_ms);
   }
   lock.unlock();
-  constexpr TrafficNames kEmptyNames = {"(internal)", "(anonymous)", "(no key)"};
+  constexpr TrafficNames kEmptyNames = {"(internal)", kAnonymousRow, "(no key)"};
   for (size_t i = 0; i < counted.size(); ++i) {
     for (auto& [key, counts] : counted[i]) {
       const std::string name = i == 0 ? name_client(key, find, counts) : key;
       sum.tables[i][printable(name.empty() ? kEmptyNames[i] : name)].add(counts);
     }
   }
-  return sum.top(request);
+  return sum;
 }
 
 }  // namespace gatehouse::usage

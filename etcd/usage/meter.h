@@ -23,6 +23,10 @@ class Traffic;
 
 namespace gatehouse::usage {
 
+struct TrafficSum;
+
+inline constexpr std::string_view kAnonymousRow = "(anonymous)";
+
 // Client, user and key prefix. Each may be empty.
 using TrafficNames = std::array<std::string_view, 3>;
 
@@ -52,7 +56,8 @@ class Meter {
     };
 
     // By the names as they were counted.
-    void add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_period) const;
+    void add_to(std::array<NameMap<Counts>, 3>& sums, uint64_t first_period,
+                uint64_t end_period) const;
 
     const uint64_t started_ms_;
     mutable Mutex mutex_;
@@ -68,6 +73,10 @@ class Meter {
   // been counted, and is called once for each.
   gatehousepb::Traffic report(uint64_t now_ms, const gatehousepb::TopRequest& request,
                               const FindLocalClient& find = nullptr) const;
+  // The same for all rows of the periods from `first_period` up to `end_period`, which is excluded.
+  // The open watches are included only if that is UINT64_MAX.
+  TrafficSum sum(uint64_t now_ms, uint64_t first_period, uint64_t end_period,
+                 const FindLocalClient& find) const;
 
  private:
   mutable Mutex mutex_;

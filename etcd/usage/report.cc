@@ -35,20 +35,26 @@ void fill_row(TrafficRow& row, std::string_view name, const Counts& counts) {
   row.set_received_bytes(counts.received_bytes);
   row.set_sent_bytes(counts.sent_bytes);
   row.set_watches(counts.watches);
+  row.set_written_bytes(counts.written_bytes);
+  row.set_leases(counts.leases);
 }
 
 void add_rows(const TrafficRows& rows, NameMap<Counts>& table) {
   for (const TrafficRow& row : rows) {
     table[row.name()].add({row.requests(), row.writes(), row.errors(), row.received_bytes(),
-                           row.sent_bytes(), row.watches(), row.port_requests(), row.port()});
+                           row.sent_bytes(), row.watches(), row.port_requests(), row.port(),
+                           row.written_bytes(), row.leases()});
   }
 }
 
 void list_largest(const NameMap<Counts>& table, const TopRequest& request, bool with_ports,
                   TrafficRows& rows) {
   const auto weight = [order = request.order()](const Counts& counts) {
-    return std::make_tuple(order == TopRequest::WATCHES ? counts.watches : 0,
-                           order == TopRequest::BYTES ? 0 : counts.requests, counts.bytes());
+    const uint64_t first = order == TopRequest::WATCHES   ? counts.watches
+                           : order == TopRequest::WRITTEN ? counts.written_bytes
+                           : order == TopRequest::LEASES  ? counts.leases
+                                                          : 0;
+    return std::make_tuple(first, order == TopRequest::BYTES ? 0 : counts.requests, counts.bytes());
   };
   std::vector<const NameMap<Counts>::value_type*> sorted;
   sorted.reserve(table.size());
@@ -89,7 +95,8 @@ void write_row(codec::JsonWriter& json, const TrafficRow& row) {
   json.begin_object().field("name", row.name()).field("requests", row.requests());
   json.field("writes", row.writes()).field("errors", row.errors());
   json.field("received_bytes", row.received_bytes()).field("sent_bytes", row.sent_bytes());
-  json.field("watches", row.watches());
+  json.field("watches", row.watches()).field("written_bytes", row.written_bytes());
+  json.field("leases", row.leases());
   if (const uint32_t port = busiest_port(row)) json.field("port", port);
   json.end_object();
 }
@@ -99,7 +106,15 @@ void write_row(codec::JsonWriter& json, std::string_view name,
   json.begin_object().field("name", name).field("prefix", codec::base64_encode(row.prefix()));
   json.field("keys", row.keys()).field("live_bytes", row.live_bytes());
   json.field("history_revisions", row.history_revisions());
-  json.field("history_bytes", row.history_bytes()).end_object();
+  json.field("history_bytes", row.history_bytes());
+  if (row.writes() != 0)
+    json.field("writes", row.writes()).field("written_bytes", row.written_bytes());
+  json.end_object();
+}
+
+void write_row(codec::JsonWriter& json, const gatehousepb::RefusedRow& row) {
+  json.begin_object().field("directory", row.directory()).field("user", row.user());
+  json.field("client", row.client()).field("offered_bytes", row.offered_bytes()).end_object();
 }
 
 void write_traffic(codec::JsonWriter& json, const gatehousepb::Traffic& traffic) {
@@ -118,11 +133,12 @@ void write_traffic(codec::JsonWriter& json, const gatehousepb::Traffic& traffic)
 
 }  // namespace
 
-Status normalize(TopRequest& request) {
+Status normalize(TopRequest& request, uint64_t max_window_seconds) {
   if (request.window_seconds() == 0) request.set_window_seconds(kMaxWindowSeconds);
-  if (request.window_seconds() <= kMaxWindowSeconds) return normalize_limit(request);
+  if (request.window_seconds() <= max_window_seconds) return normalize_limit(request);
   return invalid_argument("window must be at most " + std::to_string(kMaxWindowSeconds) +
-                          " seconds");
+                          " seconds at a member, and " + std::to_string(kMaxProxyWindowSeconds) +
+                          " at a proxy");
 }
 
 Status normalize(gatehousepb::DiskUsageRequest& request) {
@@ -137,8 +153,12 @@ Status set_order(TopRequest& request, std::string_view name) {
     request.set_order(TopRequest::BYTES);
   } else if (name == "watches") {
     request.set_order(TopRequest::WATCHES);
+  } else if (name == "written") {
+    request.set_order(TopRequest::WRITTEN);
+  } else if (name == "leases") {
+    request.set_order(TopRequest::LEASES);
   } else {
-    return invalid_argument("sort must be requests, bytes or watches");
+    return invalid_argument("sort must be requests, bytes, watches, written or leases");
   }
   return Status();
 }
@@ -188,6 +208,11 @@ void set_held(gatehousepb::TopResponse& response, const std::vector<HeldRow>& ro
   *response.add_held() = std::move(other);
 }
 
+std::string describe(const gatehousepb::RefusedRow& row) {
+  return "directory " + row.directory() + (row.user().empty() ? "" : ", user " + row.user()) +
+         ", client " + row.client();
+}
+
 uint32_t busiest_port(const TrafficRow& row) {
   return row.port_requests() > 1 && row.port_requests() * 10 >= row.requests() ? row.port() : 0;
 }
@@ -202,6 +227,11 @@ std::string to_json(const gatehousepb::TopResponse& response) {
     for (const HeldRow& row : response.held()) write_row(json, row);
     json.end_array();
   }
+  if (!response.refused().empty()) {
+    json.key("refused").begin_array();
+    for (const auto& row : response.refused()) write_row(json, row);
+    json.end_array();
+  }
   json.key("members").begin_array();
   for (const auto& member : response.members()) {
     json.begin_object().field("name", member.name()).field("error", member.error()).end_object();
@@ -212,7 +242,10 @@ std::string to_json(const gatehousepb::TopResponse& response) {
 std::string to_json(const gatehousepb::DiskUsageResponse& response) {
   codec::JsonWriter json;
   json.begin_object().field("revision", response.revision());
-  if (response.live_only()) json.field("live_only", true);
+  if (response.live_only()) {
+    json.field("live_only", true).field("file_bytes", response.file_bytes());
+    json.field("bytes_in_use", response.bytes_in_use());
+  }
   write_row(json.key("total"), "total", response.total());
   json.key("rows").begin_array();
   for (const auto& row : response.rows()) write_row(json, printable(row.prefix()), row);

@@ -18,11 +18,12 @@ inline constexpr char kTopPath[] = "/gatehousepb.Usage/Top";
 inline constexpr char kDiskUsagePath[] = "/gatehousepb.Usage/DiskUsage";
 inline constexpr uint64_t kMaxReportRows = 1000;
 inline constexpr uint64_t kMaxWindowSeconds = 60;
+inline constexpr uint64_t kMaxProxyWindowSeconds = 7200;
 
 // Fills in the defaults. InvalidArgument, starting with the parameter's name, beyond a limit.
-Status normalize(gatehousepb::TopRequest& request);
+Status normalize(gatehousepb::TopRequest& request, uint64_t max_window_seconds = kMaxWindowSeconds);
 Status normalize(gatehousepb::DiskUsageRequest& request);
-// `name` is "requests", "bytes" or "watches".
+// `name` is "requests", "bytes", "watches", "written" or "leases".
 Status set_order(gatehousepb::TopRequest& request, std::string_view name);
 
 // Adds up the traffic of several periods, event loops or members.
@@ -39,6 +40,9 @@ struct TrafficSum {
 // one client and kind, and makes the names printable.
 void set_held(gatehousepb::TopResponse& response, const std::vector<gatehousepb::HeldRow>& rows,
               uint64_t limit);
+
+// "directory /jobs/, user batch, client python3 (pid 812, user batch)"
+std::string describe(const gatehousepb::RefusedRow& row);
 
 // A port that is known to have sent a tenth or more of a client's requests, or 0.
 uint32_t busiest_port(const gatehousepb::TrafficRow& row);

@@ -155,6 +155,7 @@ MethodInfo::MethodInfo(std::string_view path) : name(path.substr(path.rfind('.')
   if (rpc == nullptr) return;
   shape = shape_of(*rpc);
   category = category_of(*rpc);
+  grants_lease = rpc->name() == "LeaseGrant";
   streams = rpc->kind != etcd::RpcKind::kUnary;
 }
 

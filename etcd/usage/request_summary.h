@@ -26,6 +26,7 @@ struct MethodInfo {
   Shape shape = Shape::kNoKey;
   Category category = Category::kAdmin;  // unless the request shows that it only reads
   bool streams = false;
+  bool grants_lease = false;
   bool has_header = false;                                // in its responses
   const google::protobuf::Descriptor* request = nullptr;  // null if it is not known
 };

@@ -12,6 +12,8 @@ void Counts::add(const Counts& more) {
   received_bytes += more.received_bytes;
   sent_bytes += more.sent_bytes;
   watches += more.watches;
+  written_bytes += more.written_bytes;
+  leases += more.leases;
   if (port == more.port) {
     port_requests += more.port_requests;
   } else if (port_requests >= more.port_requests) {

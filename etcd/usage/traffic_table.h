@@ -24,6 +24,8 @@ struct Counts {
   // A Boyer-Moore majority vote: at least port_requests of the requests came from this port.
   uint64_t port_requests = 0;
   uint32_t port = 0;
+  uint64_t written_bytes = 0;
+  uint64_t leases = 0;
 
   uint64_t bytes() const { return received_bytes + sent_bytes; }
   void add(const Counts& more);

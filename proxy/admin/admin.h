@@ -31,7 +31,7 @@ struct Context {
   net::Dialer& http_dialer;                       // for httpio::OneRequest
   const std::atomic<bool>& shutting_down;         // set by the process, on any thread
   std::function<std::string()> dns_problem;       // why DNS queries fail, or empty
-  std::function<std::vector<std::string>()> other_problems;  // "mirror …" and "file …"
+  std::function<std::vector<std::string>()> other_problems;  // such as "mirror …"
 };
 
 // The event loop runs. It ignores the members, which a restart of the proxy would not repair.
@@ -41,7 +41,7 @@ std::unique_ptr<http::StreamHandler> start_members_health(http::ServerStream& st
                                                           const Context& context);
 // The same check, and the proxy is not shutting down. ?verbose lists the checks, after a line that
 // begins with "[!]" for each active alarm, each of Upstream::problems(), a problem of DNS and each
-// problem of a mirror or a rendered file.
+// problem of a mirror, a rendered file or the quota.
 std::unique_ptr<http::StreamHandler> start_readyz(http::ServerStream& stream,
                                                   const Context& context);
 // A member's response to a GET of the same path.

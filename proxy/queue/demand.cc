@@ -14,17 +14,23 @@ namespace {
 
 namespace fields = etcd::fields;
 
+// About what a revision or a lease takes besides its key and value.
+constexpr uint64_t kRecordBytes = 64;
+
 // What the operations of a request add up to.
 struct Operations {
   std::string_view key;  // of the first list, or else of the first operation
   bool lists = false;
   bool writes = false;
   bool sorts = false;
+  Stored largest_put;
 
   void add_range(std::string_view message);
   void add_read(std::string_view message, uint32_t key_field, uint32_t end_field);
   void add_write(std::string_view message);
-  void add_transaction(std::string_view message, int depth);
+  // These two return the bytes that are stored at most.
+  uint64_t add_put(std::string_view message);
+  uint64_t add_transaction(std::string_view message, int depth);
 };
 
 std::string_view bytes_field(std::string_view message, uint32_t number) {
@@ -64,30 +70,52 @@ void Operations::add_write(std::string_view message) {
   if (!lists && key.empty()) key = bytes_field(message, fields::PutRequest::kKey);
 }
 
+uint64_t Operations::add_put(std::string_view message) {
+  add_write(message);
+  const uint64_t bytes = message.size() + kRecordBytes;
+  if (bytes > largest_put.bytes)
+    largest_put = {bytes, bytes_field(message, fields::PutRequest::kKey)};
+  return bytes;
+}
+
 // NOLINTNEXTLINE(misc-no-recursion): the depth is bounded.
-void Operations::add_transaction(std::string_view message, int depth) {
+uint64_t Operations::add_transaction(std::string_view message, int depth) {
   constexpr int kMaxDepth = 8;
   if (depth > kMaxDepth) {
     lists = true;  // it may contain anything
-    return;
+    return 0;
   }
+  uint64_t on_success = 0;
+  uint64_t on_failure = 0;
   for (codec::ProtoFields part(message); part.next();) {
     if (!part.is_bytes()) continue;
     if (part.number() == fields::TxnRequest::kCompare) {
       add_read(part.bytes(), fields::Compare::kKey, fields::Compare::kRangeEnd);
       continue;
     }
+    uint64_t& stored = part.number() == fields::TxnRequest::kSuccess ? on_success : on_failure;
     for (codec::ProtoFields operation(part.bytes()); operation.next();) {
       if (!operation.is_bytes()) continue;
       if (operation.number() == fields::RequestOp::kRequestTxn) {
-        add_transaction(operation.bytes(), depth + 1);
+        stored += add_transaction(operation.bytes(), depth + 1);
       } else if (operation.number() == fields::RequestOp::kRequestRange) {
         add_range(operation.bytes());
+      } else if (operation.number() == fields::RequestOp::kRequestPut) {
+        stored += add_put(operation.bytes());
       } else {
         add_write(operation.bytes());
       }
     }
   }
+  return std::max(on_success, on_failure);
+}
+
+// Of a call that is neither a put nor a transaction.
+Stored stored_by(const etcd::Rpc& rpc, std::string_view request) {
+  if (rpc.name() == "LeaseGrant") return {kRecordBytes, {}};
+  if (rpc.name() != "Proclaim") return {};
+  // The leader is the first field, and the name of its election the first of that.
+  return {request.size() + kRecordBytes, bytes_field(bytes_field(request, 1), 1)};
 }
 
 }  // namespace
@@ -112,7 +140,11 @@ std::string_view directory_of(std::string_view key, size_t depth) {
 Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespace_bytes) {
   const uint32_t weight = weight_of(request.size());
   const std::hash<std::string_view> hash;
+  const auto without_namespace = [namespace_bytes](std::string_view key) {
+    return key.substr(std::min(namespace_bytes, key.size()));
+  };
   Operations found;
+  uint64_t stored_bytes = 0;
   switch (rpc.work) {
     case etcd::Work::kExempt:
       CHECK_MSG(false, "an exempt call is not queued");
@@ -128,22 +160,28 @@ Demand demand_of(const etcd::Rpc& rpc, std::string_view request, size_t namespac
       return {Kind::kList, hash(rpc.path), kListWeight};
     case etcd::Work::kScan:
       return {Kind::kList, hash(rpc.path), kScanWeight};
-    case etcd::Work::kOtherWrite:
-      return {Kind::kWrite, hash(rpc.path), weight};
+    case etcd::Work::kOtherWrite: {
+      const Stored stored = stored_by(rpc, request);
+      return {Kind::kWrite, hash(rpc.path), weight, {stored.bytes, without_namespace(stored.key)}};
+    }
     case etcd::Work::kKeyRead:
       found.add_range(request);
       break;
     case etcd::Work::kKeyWrite:
-      found.add_write(request);
+      if (rpc.path.ends_with("/Put")) {
+        stored_bytes = found.add_put(request);
+      } else {
+        found.add_write(request);
+      }
       break;
     case etcd::Work::kTransaction:
-      found.add_transaction(request, 0);
+      stored_bytes = found.add_transaction(request, 0);
       break;
   }
-  const std::string_view key = found.key.substr(std::min(namespace_bytes, found.key.size()));
-  const size_t directory = hash(directory_of(key, 2));
+  const size_t directory = hash(directory_of(without_namespace(found.key), 2));
+  const Stored stored = {stored_bytes, without_namespace(found.largest_put.key)};
   // The range of a writing transaction is usually that of a lock, which has a few keys.
-  if (found.writes) return {Kind::kWrite, directory, weight};
+  if (found.writes) return {Kind::kWrite, directory, weight, stored};
   if (!found.lists) return {Kind::kRead, directory, weight};
   return {Kind::kList, directory, std::max(weight, found.sorts ? kScanWeight : kListWeight)};
 }

@@ -27,12 +27,20 @@ inline constexpr uint32_t kScanWeight = 4 * kListWeight;
 
 constexpr uint32_t weight_of(size_t bytes) { return static_cast<uint32_t>(1 + bytes / kUnitBytes); }
 
+// What a request can add to the database.
+struct Stored {
+  uint64_t bytes = 0;
+  // A view of the key that gets the most, without the namespace. Empty for a lease.
+  std::string_view key;
+};
+
 struct Demand {
   Kind kind = Kind::kRead;
   // A hash of the directory of the request's first key, at a depth of two. Applications keep their
   // keys in different directories, so this tells them apart however many connections they use.
   size_t directory = 0;
   uint32_t weight = 1;
+  Stored stored = {};  // NOLINT(readability-redundant-member-init): optional
 };
 
 // The first `depth` names of the key, up to the first one that begins with a digit. "/app/17/state"

@@ -11,6 +11,7 @@
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
 #include "etcd/usage/forwarded.h"
+#include "proxy/quota/shared_brake.h"
 #include "proxy/upstream/endpoint.h"
 
 namespace gatehouse::upstream {
@@ -208,14 +209,15 @@ void Call::refuse(Status why) {
   queued_.reset();
 }
 
+queue::Demand Call::demand() const {
+  return queue::demand_of(*rpc_, sent_.empty() ? std::string_view() : sent_.front(),
+                          upstream_.options_.namespace_bytes);
+}
+
 bool Call::enter_queue() {
-  const queue::Demand demand =
-      queue::demand_of(*rpc_, sent_.empty() ? std::string_view() : sent_.front(),
-                       upstream_.options_.namespace_bytes);
-  if (upstream_.queue_.enter(*this, demand, client(), options_.deadline_ms)) {
-    turn_ = Turn::kTaken;
-    urgent_ = !bulk();
-    return true;
+  const queue::Demand asked = demand();
+  if (upstream_.queue_.enter(*this, asked, client(), options_.deadline_ms)) {
+    return take_turn(asked.stored);
   }
   // The heavy clients must leave half of the memory to the others.
   const size_t bytes = held_bytes();
@@ -234,9 +236,26 @@ void Call::on_turn() {
   queued_.reset();
   // If an outage has begun meanwhile, the call takes another turn after it.
   if (hold()) return leave_queue(queue::Ending::kOther);
+  if (take_turn(demand().stored)) dispatch();
+}
+
+bool Call::take_turn(const queue::Stored& stored) {
   turn_ = Turn::kTaken;
   urgent_ = !bulk();
-  dispatch();
+  if (stored.bytes == 0 || upstream_.options_.brake == nullptr) return true;
+  if (!upstream_.offer_to_brake(stored, client(), options_.metadata)) {
+    refuse(etcd::errors::kNoSpace.status());
+    return false;
+  }
+  stored_bytes_ = stored.bytes;
+  return true;
+}
+
+void Call::leave_queue(queue::Ending ending) {
+  // A call that has ended may outlive its upstream.
+  if (!entered()) return;
+  upstream_.queue_.end(*this, ending, response_bytes_);
+  if (stored_bytes_ != 0) upstream_.options_.brake->on_ended(std::exchange(stored_bytes_, 0));
 }
 
 void Call::start_attempt(Endpoint& endpoint) {

@@ -119,17 +119,16 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   void refuse(Status why);
   void dispatch();
   Result<Endpoint*> pick_first();
-  // Returns false if the call may not be sent yet.
+  queue::Demand demand() const;
+  // These two return false if the call may not be sent, or not yet.
   bool enter_queue();
+  bool take_turn(const queue::Stored& stored);
   // Holds a write until it cannot overtake an earlier one; see Endpoint::must_await_probe().
   void await_probe(Endpoint& endpoint);
   // The address of the client's connection. Empty for the proxy's own calls.
   std::string_view client() const;
   void on_request_known();
-  void leave_queue(queue::Ending ending) {
-    // A call that has ended may outlive its upstream.
-    if (entered()) upstream_.queue_.end(*this, ending, response_bytes_);
-  }
+  void leave_queue(queue::Ending ending);
   void on_response_bytes(size_t bytes, bool more);
   void start_attempt(Endpoint& endpoint);
   void end_attempt(const rpc::CallResult* result);
@@ -170,6 +169,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   bool urgent_ = false;     // it uses the endpoint's bypass if there is one
   bool for_cache_ = false;  // it loads, feeds or confirms a mirror
   size_t response_bytes_ = 0;
+  uint64_t stored_bytes_ = 0;    // that the brake counts as in flight
   bool on_bypass_ = false;       // of the attempt
   uint64_t pause_began_us_ = 0;  // while the client has not asked for more of the response
   uint64_t paused_us_ = 0;

@@ -41,6 +41,7 @@
 #include "proxy/upstream/metrics.h"
 #include "proxy/upstream/outlier.h"
 #include "proxy/upstream/read_probe.h"
+#include "proxy/upstream/space_probe.h"
 #include "proxy/upstream/status_probe.h"
 #include "proxy/upstream/token_refresher.h"
 #include "proxy/upstream/upstream.h"
@@ -71,6 +72,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   rpc::Subchannel& connection() { return connection_; }
   const rpc::Subchannel& connection() const { return connection_; }
   TokenRefresher& tokens() { return tokens_; }
+  SpaceProbe& space_probe() { return space_probe_; }
 
   // --- The list.
   // Takes over what the upstream's copy says. It neither moves calls nor changes the connection.
@@ -274,6 +276,7 @@ class Endpoint final : private rpc::Subchannel::Listener {
   // This loop's probes.
   ReadProbe read_probe_;
   StatusProbe status_probe_;
+  SpaceProbe space_probe_{executor_, options_, id_.name, connection_.target({.urgent = true})};
   env::Timer probe_timer_{executor_, [this] { on_probe_timer(); }};  // unarmed during a probe
   env::Timer silence_timer_{executor_, [this] { leave_if_silent(); }};
   env::Timer crowding_timer_{executor_, [this] { open_bypass_if_crowded(); }};

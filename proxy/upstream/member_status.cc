@@ -20,6 +20,10 @@ std::optional<MemberStatus> read_member_status(std::string_view response) {
   status.version = message.version();
   status.reliable_progress = etcd::has_reliable_progress(message.version());
   status.learner = message.islearner();
+  status.database = {.member_id = status.id,
+                     .file_bytes = message.dbsize(),
+                     .bytes_in_use = message.dbsizeinuse(),
+                     .quota_bytes = message.dbsizequota()};
   for (std::string line : message.errors()) {
     if (line.starts_with("disk stalled") || line.starts_with("database damaged")) {
       status.disk_stalled = true;

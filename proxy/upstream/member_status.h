@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "proxy/quota/databases.h"
+
 namespace gatehouse::upstream {
 
 // Active alarms of the cluster, whichever members they name.
@@ -26,6 +28,7 @@ struct MemberStatus {
   bool disk_stalled = false;  // only Gatehouse members report this
   bool corrupt = false;       // a CORRUPT alarm names this member
   Alarms alarms;
+  quota::Report database;
 
   bool leads() const { return leader != 0 && leader == id; }
 };

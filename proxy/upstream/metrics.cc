@@ -33,6 +33,9 @@ Metrics::Metrics(metrics::Registry& registry)
       requests_refused(registry.counter(
           "gatehouse_proxy_upstream_requests_refused_total",
           "Calls rejected because every member had reached --max-requests-per-member.")),
+      writes_refused(registry.counter(
+          "gatehouse_proxy_quota_refused_writes_total",
+          "Writes rejected because their writer would have filled the rest of the quota.")),
       cache_calls(registry.counter(
           "gatehouse_proxy_cache_upstream_requests_total",
           "Calls to members that load, feed or confirm a mirror, or check a reader's permission.")),

@@ -23,6 +23,7 @@ struct Metrics {
   metrics::Counter retries;
   metrics::Counter retries_refused;   // by the retry budget
   metrics::Counter requests_refused;  // no member had room
+  metrics::Counter writes_refused;    // by the brake
   metrics::Counter cache_calls;
   metrics::Counter cache_bytes;
   std::array<metrics::UpDownCounter, queue::kKindCount> queued_calls;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "proxy/quota/shared_brake.h"
 #include "proxy/upstream/call.h"
 #include "proxy/upstream/endpoint.h"
 #include "proxy/upstream/outlier.h"
@@ -149,6 +150,22 @@ Result<Endpoint*> Upstream::pick_first(CallKind kind, bool for_leader) {
                             " under way that --max-requests-per-member allows");
 }
 
+bool Upstream::offer_to_brake(const queue::Stored& write, std::string_view client,
+                              const rpc::Metadata& metadata) {
+  const quota::Brake::Decision decision = options_.brake->offer(write, client, executor_.now_ms());
+  if (decision.refused) metrics_.writes_refused.add();
+  if (!decision.ask) return !decision.refused;
+  bool needs_commit = decision.refused;
+  for (const auto& endpoint : endpoints_) {
+    if (!endpoint->connected() || endpoint->rank() >= Rank::kCorrupt) continue;
+    endpoint->space_probe().send(metadata);
+    if (endpoint->usable() && std::exchange(needs_commit, false)) {
+      endpoint->space_probe().cause_commit(metadata);
+    }
+  }
+  return !decision.refused;
+}
+
 Status Upstream::history_conflict() const {
   std::string foreign;
   for (const auto& endpoint : endpoints_) {
@@ -204,6 +221,9 @@ void Upstream::on_probed(Endpoint& endpoint, const Status& status) {
       check_account();
     }
     lag_monitor_.on_status(endpoint);
+    if (options_.brake != nullptr && status.ok() && endpoint.status() != nullptr) {
+      options_.brake->on_report(endpoint.status()->database, executor_.now_ms());
+    }
   }
   // The name may have gained the address of a better member.
   if (endpoint.connected() && !endpoint.usable() && !endpoint.id().ip.empty()) {

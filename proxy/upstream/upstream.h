@@ -42,6 +42,10 @@ namespace gatehouse::identity {
 class Voucher;
 }  // namespace gatehouse::identity
 
+namespace gatehouse::quota {
+class SharedBrake;
+}  // namespace gatehouse::quota
+
 namespace gatehouse::upstream {
 
 class Account;
@@ -87,6 +91,9 @@ struct Options {
   Account* account = nullptr;  // outlives the upstream; null: own calls go without a name
   identity::Voucher* voucher = nullptr;  // outlives the upstream; null: no certificate users
   EndpointTable* table = nullptr;        // outlives the upstream; null: it has a table of its own
+  quota::SharedBrake* brake = nullptr;   // outlives the upstream; null: no write is refused
+  // For HTTP/1.1. Required with a brake.
+  std::function<net::Dialer&(const std::string& address)> http_dialer_for;
   // This loop resolves the names, reports the members' health and polls the voucher's auth revision.
   bool first_loop = true;
   // Signs in before any call needs the account, so that a wrong password is reported.
@@ -232,6 +239,9 @@ class Upstream final : private env::TurnEndHook {
   void update_outage();
   void update_queue();
   void update_oldest_connection();
+  // Returns false if the brake refuses a client's write. Otherwise the brake must learn when it ends.
+  bool offer_to_brake(const queue::Stored& write, std::string_view client,
+                      const rpc::Metadata& metadata);
   Status why_unreachable() const;
   // The endpoint for a call's first attempt, or the reason to refuse the call.
   Result<Endpoint*> pick_first(CallKind kind, bool for_leader);

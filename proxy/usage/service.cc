@@ -15,6 +15,7 @@
 #include "etcd/usage/live_scan.h"
 #include "etcd/usage/report.h"
 #include "proto/autopilot_service.pb.h"
+#include "proxy/usage/refused_writers.h"
 
 namespace gatehouse::usage {
 namespace {
@@ -29,6 +30,7 @@ constexpr std::chrono::seconds kLongestSearch{1};
 struct ServiceParts {
   upstream::Upstream& members;
   std::shared_ptr<const Meter> meter;
+  std::shared_ptr<History> history;
   std::shared_ptr<LocalClients> local_clients;
   env::BackgroundPool& background;
   std::string key_namespace;
@@ -46,7 +48,9 @@ class ForwardedCall : public rpc::ServerHandler {
 
   void on_message(std::string_view message) final {
     Status status = rpc::parse_message(message, request_);
-    if constexpr (requires { normalize(request_); }) {
+    if constexpr (requires { normalize(request_, kMaxProxyWindowSeconds); }) {
+      if (status.ok()) status = normalize(request_, kMaxProxyWindowSeconds);
+    } else if constexpr (requires { normalize(request_); }) {
       if (status.ok()) status = normalize(request_);
     }
     if (!status.ok()) call_.finish(status);
@@ -96,18 +100,22 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
   using ForwardedCall::ForwardedCall;
 
   void on_half_close() override {
-    forward(kTopPath, request_.SerializeAsString(),
+    gatehousepb::TopRequest onward = request_;
+    if (needs_history()) onward.clear_window_seconds();
+    forward(kTopPath, onward.SerializeAsString(),
             [this](const rpc::CallResult& result, std::string_view bytes) {
               if (result.status.code() == StatusCode::kUnimplemented) {
                 return check_root([this] { ask_for_held_clients(); });
               }
               if (!read_response(result, bytes, response_)) return;
-              if (!parts_.key_namespace.empty()) response_.Clear();
+              if (!parts_.key_namespace.empty() || needs_history()) response_.Clear();
               ask_for_held_clients();
             });
   }
 
  private:
+  bool needs_history() const { return request_.window_seconds() > kMaxWindowSeconds; }
+
   void ask_for_held_clients() {
     patience_.arm(kLoopPatienceMs);
     const auto take = [this](const std::vector<HeldClients::Row>& rows) {
@@ -127,9 +135,15 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
     questions_.cancel();
     // In a chain of proxies, this replaces the clients of the next one.
     set_held(response_, held_, request_.limit());
+    response_.clear_refused();
+    const uint64_t now_ms = call_.executor().now_ms();
+    for (const quota::Refusal& refusal : parts_.members.options().brake->refusals(now_ms)) {
+      *response_.add_refused() = row_of(refusal);
+    }
     const auto report = std::make_shared<gatehousepb::TopResponse>(std::move(response_));
     const auto complete = [report, meter = parts_.meter, clients = parts_.local_clients,
-                           request = request_, now_ms = call_.executor().now_ms()] {
+                           history = needs_history() ? parts_.history : nullptr, request = request_,
+                           now_ms] {
       ProcessSearch search(ProcessSearch::Clock::now() + kLongestSearch);
       const auto find = [&](std::string_view address) { return clients->find(address, search); };
       for (gatehousepb::HeldRow& row : *report->mutable_held()) {
@@ -137,7 +151,8 @@ class ProxyTop final : public ForwardedCall<gatehousepb::TopRequest> {
           row.set_program(printable(describe(*client, "unknown program")));
         }
       }
-      *report->mutable_proxy() = meter->report(now_ms, request, find);
+      *report->mutable_proxy() = history ? history->report(*meter, now_ms, request, find)
+                                         : meter->report(now_ms, request, find);
     };
     parts_.background.run(call_.executor(), complete,
                           lifetime_.guard([this, report] { respond(*report); }));
@@ -174,11 +189,20 @@ class ProxyDiskUsage final : public ForwardedCall<gatehousepb::DiskUsageRequest>
       if (const Status status = scan_->take(result.status, page); !status.ok()) {
         return call_.finish(status);
       }
-      scan_->done() ? respond_within_namespace(scan_->response()) : read_page();
+      scan_->done() ? add_file_size() : read_page();
     };
     rpc::CallOptions options;
     options.max_receive_bytes = scan_->pager().max_response_bytes();
     forward(client::kRange.path, scan_->pager().request(), done, options);
+  }
+
+  void add_file_size() {
+    forward(client::kStatus.path, "",
+            [this](const rpc::CallResult& result, std::string_view bytes) {
+              etcdserverpb::StatusResponse member;
+              if (read_response(result, bytes, member))
+                respond_within_namespace(scan_->response(member));
+            });
   }
 
   void respond_within_namespace(gatehousepb::DiskUsageResponse response) {
@@ -207,7 +231,8 @@ class ProxyAutopilot final : public ForwardedCall<gatehousepb::AutopilotRequest>
 }  // namespace
 
 Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* voucher,
-                                   AuditLog* audit, std::string route) {
+                                   AuditLog* audit, std::string route, quota::SharedBrake& brake,
+                                   const log::Logger& logger) {
   const auto identify = [&shared, voucher](
                             const rpc::Metadata& metadata,
                             const env::PeerInfo& peer) -> std::optional<std::string> {
@@ -216,8 +241,13 @@ Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* 
     if (credentials.in_header()) return shared.logins.find(credentials.value);
     return peer.certificate_common_name;
   };
-  return {identify, audit, &shared.logins, std::move(route),
-          std::bind_front(&LocalClients::find_quickly, shared.local_clients)};
+  return {identify,
+          audit,
+          &shared.logins,
+          std::move(route),
+          std::bind_front(&LocalClients::find_quickly, shared.local_clients),
+          std::bind_front(name_refused_writer, std::ref(brake), std::ref(*shared.local_clients),
+                          std::cref(logger))};
 }
 
 void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,
@@ -225,6 +255,7 @@ void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const R
   const ServiceParts parts{
       members,
       shared.meter,
+      shared.history,
       shared.local_clients,
       background,
       key_namespace,

@@ -101,6 +101,11 @@ class Neighbor:
     def stop(self) -> NeighborReport:
         return NeighborReport(**self._driver.call("", "neighbor-stop").result())
 
+    def count(self) -> tuple[int, int]:
+        """Its successes and errors so far."""
+        successes, errors = self._driver.call("", "neighbor-count").result()
+        return successes, errors
+
     def work(self) -> NeighborReport:
         """Makes as many calls as its load has in flight, at once or at its rate, and waits for them."""
         return NeighborReport(**self._driver.call("", "neighbor-work").result(120))

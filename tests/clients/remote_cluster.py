@@ -36,6 +36,18 @@ def leads(member: cluster.Member) -> bool:
     return bool(page and re.search(rb"(?m)^etcd_server_is_leader 1", page[1]))
 
 
+def add_users(member: cluster.Member, *others: str) -> None:
+    """Adds root, and app and the others with access to the keys below /. Proxies get no user, as by default."""
+    for name in ("root", "app", *others):
+        post(member, "/v3/auth/role/add", {"name": name})
+        post(member, "/v3/auth/user/add", {"name": name, "password": PASSWORD})
+        post(member, "/v3/auth/user/grant", {"user": name, "role": name})
+    permission = {"permType": "READWRITE", "key": b64("/"), "range_end": b64("0")}
+    for name in ("app", *others):
+        post(member, "/v3/auth/role/grant", {"name": name, "perm": permission})
+    post(member, "/v3/auth/enable", {})
+
+
 class RemoteCluster:
     def __init__(self, kind: str, directory: pathlib.Path, stack: contextlib.ExitStack, flags: Sequence[str] = (),
                  peer_queue_ms: int = 0, linked_peers: bool = True, launcher: Sequence[str] = ()) -> None:
@@ -69,16 +81,7 @@ class RemoteCluster:
             cluster.wait_for(member.healthy, f"{member.name} to be healthy")
 
     def enable_users(self, *others: str) -> None:
-        """Adds root, and app and the others with access to the keys below /. Proxies get no user, as by default."""
-        leader = self.leader()
-        for name in ("root", "app", *others):
-            post(leader, "/v3/auth/role/add", {"name": name})
-            post(leader, "/v3/auth/user/add", {"name": name, "password": PASSWORD})
-            post(leader, "/v3/auth/user/grant", {"user": name, "role": name})
-        permission = {"permType": "READWRITE", "key": b64("/"), "range_end": b64("0")}
-        for name in ("app", *others):
-            post(leader, "/v3/auth/role/grant", {"name": name, "perm": permission})
-        post(leader, "/v3/auth/enable", {})
+        add_users(self.leader(), *others)
         self._has_users = True
         self.wait_until_healthy()
 

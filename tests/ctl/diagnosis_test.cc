@@ -149,6 +149,17 @@ etcd_server_quota_backend_bytes 1.2e9)");
   EXPECT_EQ(on("quota"), "note: m2: 1.0 GB of 1.2 GB (83%)");
 }
 
+TEST_F(DiagnosisTest, NoticesThatNobodyCompacts) {
+  survey_.members[0].status->mutable_header()->set_revision(5000);
+  set_metrics(0, "etcd_server_quota_backend_bytes 2e9\netcd_debugging_mvcc_compact_revision -1\n");
+  EXPECT_EQ(on("quota"),
+            "note: nothing has been compacted, and 5000 revisions take 45% of the quota");
+  set_metrics(0, "etcd_server_quota_backend_bytes 2e9\netcd_debugging_mvcc_compact_revision 70\n");
+  EXPECT_TRUE(on("quota").starts_with("ok"));
+  set_metrics(0, "etcd_server_quota_backend_bytes 8e9\netcd_debugging_mvcc_compact_revision 0\n");
+  EXPECT_TRUE(on("quota").starts_with("ok"));
+}
+
 TEST_F(DiagnosisTest, NamesQuotasThatDiffer) {
   const auto notes = [this] {
     std::string all;

@@ -178,6 +178,16 @@ tests:
         eval_time: 2h
         exp_samples: [{labels: 'ALERTS{alertname="etcdExcessiveDatabaseGrowth",alertstate="firing",severity="warning",job="etcd",instance="a"}', value: 1}]
 
+  - name: after a quiet hour, the quota fills within ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_quota_backend_bytes{job="etcd",instance="a"}', values: 2147483648+0x70}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd",instance="a"}', values: 100000000x59 100000000+200000000x10}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 63m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseDatabaseFillingFast",alertstate="firing",severity="warning",job="etcd",instance="a"}', value: 1}]
+
   - name: a quarter of a large file is in use
     interval: 1m
     input_series:

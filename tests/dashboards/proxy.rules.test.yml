@@ -76,6 +76,16 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyHoldsClient",alertstate="firing",severity="warning",job="gatehouse-proxy",instance="p"}', value: 1}]
 
+  - name: a writer is refused near the quota
+    interval: 1m
+    input_series:
+      - {series: 'gatehouse_proxy_quota_refused_writes_total{job="gatehouse-proxy",instance="p"}', values: 0x10 600+600x10}
+      - {series: 'gatehouse_proxy_quota_refused_writes_total{job="gatehouse-proxy",instance="q"}', values: 600x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples: [{labels: 'ALERTS{alertname="GatehouseProxyRefusesWriter",alertstate="firing",severity="critical",job="gatehouse-proxy",instance="p"}', value: 1}]
+
   - name: the retry budget is spent
     interval: 1m
     input_series:

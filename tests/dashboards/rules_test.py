@@ -29,6 +29,7 @@ INFORMATIONAL = {
     "backup_snapshot_consecutive_failures",  # for doctor; the alert uses the counter of failures
     "proxy_cluster_alarm",  # repeats etcd_debugging_server_alarms
     "proxy_kept_instances", "proxy_service_kept_instances", "proxy_service_lost_instances",  # repeat proxy_host_lost_instances
+    "proxy_top_granted_leases", "proxy_top_watches", "proxy_top_written_bytes",  # say who, after another alert
     "proxy_queue_waiting_calls",  # any burst raises it; only a lasting backlog has an alert
     "proxy_service_cluster_instances",  # only suppresses GatehouseServiceDown
 }

@@ -227,15 +227,16 @@ class DiskUsage(UsageCase):
             reports.append([self.sizes(server, *words) for server in (users.member, proxy, confined)
                             for words in ([], ["/a/", "--limit=3"], ["--depth=2"], ["/none"])])
         self.assertEqual(*reports)
-        self.assertRegex(tool(proxy.endpoint, "du")[1], r"1200 +12 MB +-  /a/\n")
+        self.assertRegex(tool(proxy.endpoint, "du")[1], r"1200 +12 MB +- +1200 +12 MB  /a/\n")
 
     def test_bad_parameters_are_named(self):
         member = self.users(enabled=False).member
-        for command, name, value in (("top", "sort", "size"), ("top", "window", "2m"), ("top", "limit", "1001"), ("du", "depth", "-1")):
+        for command, name, value in (("top", "sort", "size"), ("top", "window", "7201s"), ("top", "limit", "1001"), ("du", "depth", "-1")):
             self.assertIn(f"--{name}", tool(member.endpoint, command, f"--{name}={value}")[2])
             status, text = fetch(member.endpoint, f"/usage/{command}?{name}={value}")
             self.assertEqual(status, 400)
             self.assertIn(name, text)
+        self.assertIn("window must be at most 60 seconds at a member", tool(member.endpoint, "top", "--window=2m", user="")[2])
 
 
 if __name__ == "__main__":

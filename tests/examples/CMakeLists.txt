@@ -48,6 +48,10 @@ add_test(NAME examples/noisy-neighbor COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOUR
          --proxy $<TARGET_FILE:gatehouse-proxy>)
 set_tests_properties(examples/noisy-neighbor PROPERTIES TIMEOUT 180 LABELS examples RUN_SERIAL ON)
 
+add_test(NAME examples/runaway-writer COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/runaway-writer/runaway_writer.py
+         --proxy $<TARGET_FILE:gatehouse-proxy>)
+set_tests_properties(examples/runaway-writer PROPERTIES TIMEOUT 180 LABELS examples)
+
 add_test(NAME examples/self-healing COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/examples/self-healing/self_healing.py
          --bin $<TARGET_FILE_DIR:gatehousectl>)
 set_tests_properties(examples/self-healing PROPERTIES TIMEOUT 300 LABELS examples)

@@ -1,5 +1,6 @@
 add_subdirectory(api)
 add_subdirectory(queue)
+add_subdirectory(quota)
 add_subdirectory(upstream)
 add_subdirectory(upgrade)
 add_subdirectory(options)

@@ -9,7 +9,7 @@ import time
 
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
-from tests.lib.etcd_rest import b64
+from tests.lib.etcd_rest import b64, try_post
 from tests.ui import browser
 from tests.ui.ui_case import UiCase, enable_auth, main, port_of, post, put
 
@@ -43,6 +43,15 @@ class Banners(UiCase):
         for page in pages:
             page.wait_for_text("#pulse", "live")
             self.assertEqual(page.texts("#banners li"), [])
+
+    def test_a_refused_writer(self) -> None:
+        members = self.members(1, "--quota-backend-bytes=8388608")
+        proxy = self.proxy_for(members)
+        write = {"key": b64("/jobs/<b>/1"), "value": b64(bytes(200_000))}
+        wait_for(lambda: try_post(proxy, "/v3/kv/put", write)[0] == 429, "a refusal")
+        page = self.open(proxy.port, "/ui/usage")
+        page.wait_for_part("#banners", "directory /jobs/<b>/, client python")
+        page.wait_for_part("#top-note", "this proxy refuses the writes of python")
 
     def test_lost_quorum_when_nobody_can_sign_in(self) -> None:
         survivor, other = self.members(2).members

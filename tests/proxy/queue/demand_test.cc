@@ -42,6 +42,33 @@ TEST(Demand, WritesWeighTheirSizeAndAreToldApartByDirectory) {
   EXPECT_EQ(put("/team//a/k", 1, 6).directory, put("/a/k").directory);
 }
 
+TEST(Demand, OnlyPutsAndLeasesAreStored) {
+  const auto stored = [](const char* method, const std::string& request) {
+    const Stored found =
+        demand_of(*etcd::find_rpc(std::string("/etcdserverpb.") + method), request, 2).stored;
+    return std::string(found.key) + " " + std::to_string(found.bytes / 1000) + " " +
+           (found.bytes > 0 ? "kB" : "nothing");
+  };
+  etcdserverpb::PutRequest small;
+  small.set_key("ns/index/k");
+  small.set_value(std::string(1000, 'v'));
+  etcdserverpb::PutRequest large;
+  large.set_key("ns/jobs/k");
+  large.set_value(std::string(5000, 'v'));
+  EXPECT_EQ(stored("KV/Put", large.SerializeAsString()), "/jobs/k 5 kB");
+  EXPECT_EQ(stored("KV/DeleteRange", large.SerializeAsString()), " 0 nothing");
+  EXPECT_EQ(stored("Lease/LeaseGrant", ""), " 0 kB");
+  EXPECT_EQ(stored("Lease/LeaseRevoke", ""), " 0 nothing");
+
+  etcdserverpb::TxnRequest txn;
+  txn.add_success()->mutable_request_delete_range()->set_key("ns/old");
+  EXPECT_EQ(stored("KV/Txn", txn.SerializeAsString()), " 0 nothing");
+  *txn.add_success()->mutable_request_put() = small;
+  *txn.add_failure()->mutable_request_put() = small;
+  *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_put() = large;
+  EXPECT_EQ(stored("KV/Txn", txn.SerializeAsString()), "/jobs/k 6 kB");
+}
+
 TEST(Demand, ARangeAnywhereInATransactionMakesItAListUnlessItWrites) {
   etcdserverpb::RangeRequest range;
   range.set_key("/big/");

@@ -26,6 +26,9 @@ type flood struct {
 	Connections, Directories  int // of gRPC to each endpoint, and of the written keys; 0 is 1
 	DeadlineMs, Retries       int
 	Keys, ValueBytes, Results int
+	MinValueBytes             int    // if set, the sizes of written values vary from this to ValueBytes
+	WrittenKeys               int    // 0 is 1000
+	Parent                    string // of the Directories
 	User, Password            string
 	Revision                  int64 // at which lists read
 }
@@ -127,6 +130,17 @@ func (n *neighbor) stop() object {
 	return result
 }
 
+// count returns the numbers of successes and errors so far.
+func (n *neighbor) count() [2]int {
+	n.Lock()
+	defer n.Unlock()
+	failures := 0
+	for _, times := range n.errors {
+		failures += times
+	}
+	return [2]int{len(n.latencies), failures}
+}
+
 // work makes InFlight calls, at once or at the Rate, and returns when all have ended.
 func (n *neighbor) work() object {
 	var calls sync.WaitGroup
@@ -188,6 +202,8 @@ func controlNeighbor(r request) (_ any, err error) {
 		return true, nil
 	case "neighbor-stop":
 		return n.stop(), nil
+	case "neighbor-count":
+		return n.count(), nil
 	case "neighbor-work":
 		return n.work(), nil
 	case "neighbor-recover":

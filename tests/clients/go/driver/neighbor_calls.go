@@ -3,8 +3,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -101,14 +103,31 @@ func (n *neighbor) takeLock(ctx context.Context, number int64) error {
 	return n.invoke(ctx, number, txnMethod, txn, &pb.TxnResponse{})
 }
 
+func (n *neighbor) put(number int64) *pb.PutRequest {
+	put := &pb.PutRequest{Key: fmt.Append(nil, writtenPrefix, number%int64(cmp.Or(n.WrittenKeys, writtenKeys))), Value: n.value}
+	if n.Directories > 1 {
+		put.Key = fmt.Appendf(nil, "%s/neighbor%d/key", n.Parent, number%int64(n.Directories))
+	}
+	if n.MinValueBytes > 0 {
+		ratio, share := float64(n.ValueBytes)/float64(n.MinValueBytes), float64(uint32(number)*2654435761)/(1<<32)
+		put.Value = n.value[:int(float64(n.MinValueBytes)*math.Pow(ratio, share))]
+	}
+	return put
+}
+
+// putWithIndex also creates a small key. Those outlast a compaction, and leave its free pages in short runs.
+func (n *neighbor) putWithIndex(number int64) *pb.TxnRequest {
+	index := &pb.PutRequest{Key: fmt.Appendf(nil, "/neighbor/index/%d", number)}
+	return &pb.TxnRequest{Success: []*pb.RequestOp{
+		{Request: &pb.RequestOp_RequestPut{RequestPut: index}}, {Request: &pb.RequestOp_RequestPut{RequestPut: n.put(number)}}}}
+}
+
 func (n *neighbor) send(ctx context.Context, number int64) error {
 	switch n.Kind {
 	case "put", "watch":
-		put := &pb.PutRequest{Key: fmt.Append(nil, writtenPrefix, number%writtenKeys), Value: n.value}
-		if n.Directories > 1 {
-			put.Key = fmt.Appendf(nil, "/neighbor%d/key", number%int64(n.Directories))
-		}
-		return n.invoke(ctx, number, putMethod, put, &pb.PutResponse{})
+		return n.invoke(ctx, number, putMethod, n.put(number), &pb.PutResponse{})
+	case "txn-put":
+		return n.invoke(ctx, number, txnMethod, n.putWithIndex(number), &pb.TxnResponse{})
 	case "lock":
 		return n.takeLock(ctx, number)
 	case "lease-keys":

@@ -1,0 +1,66 @@
+#include "proxy/quota/shared_brake.h"
+
+#include <utility>
+
+namespace gatehouse::quota {
+
+Brake::Decision SharedBrake::offer(const queue::Stored& write, std::string_view connection,
+                                   uint64_t now_ms) {
+  const MutexLock lock(mutex_);
+  const Brake::Decision decision = brake_.offer(write, connection, now_ms);
+  if (decision.refused) refusals_.add(decision.writer, connection, now_ms);
+  return decision;
+}
+
+void SharedBrake::on_ended(uint64_t bytes) {
+  const MutexLock lock(mutex_);
+  brake_.on_ended(bytes);
+}
+
+void SharedBrake::on_report(const Report& report, uint64_t now_ms) {
+  const MutexLock lock(mutex_);
+  brake_.on_report(report, now_ms);
+  if (report.quota_bytes < 0 || brake_.databases().least_room(now_ms)) obstacle_.clear();
+}
+
+bool SharedBrake::begin_quota_lookup(uint64_t member_id, uint64_t now_ms) {
+  const MutexLock lock(mutex_);
+  return brake_.databases().begin_quota_lookup(member_id, now_ms);
+}
+
+void SharedBrake::on_quota(uint64_t member_id, int64_t quota_bytes) {
+  const MutexLock lock(mutex_);
+  brake_.databases().on_quota(member_id, quota_bytes);
+  obstacle_.clear();
+}
+
+void SharedBrake::on_obstacle(std::string obstacle, uint64_t now_ms) {
+  const MutexLock lock(mutex_);
+  if (!brake_.databases().least_room(now_ms)) obstacle_ = std::move(obstacle);
+}
+
+std::string SharedBrake::obstacle() const {
+  const MutexLock lock(mutex_);
+  return obstacle_;
+}
+
+bool SharedBrake::awaits_names(std::string_view connection) const {
+  const MutexLock lock(mutex_);
+  return refusals_.awaits_names(connection);
+}
+
+std::vector<Refusal> SharedBrake::name(std::string_view connection, std::string_view user,
+                                       std::string_view client, uint64_t now_ms) {
+  const MutexLock lock(mutex_);
+  return refusals_.name(connection, user, client, now_ms);
+}
+
+std::vector<Refusal> SharedBrake::refusals(uint64_t now_ms) const {
+  const MutexLock lock(mutex_);
+  const std::optional<Room> room = brake_.databases().least_room(now_ms);
+  // Within one reserve of it, the writes in flight can still lead to refusals.
+  if (room && room->bytes >= 2 * room->reserve_bytes) return {};
+  return refusals_.current(now_ms);
+}
+
+}  // namespace gatehouse::quota

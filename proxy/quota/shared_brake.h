@@ -1,0 +1,44 @@
+// SharedBrake: the one Brake of a route, and what operators see of it. See brake.h, databases.h and
+// refusals.h for the contracts.
+//
+// Thread: any.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/mutex.h"
+#include "proxy/quota/brake.h"
+#include "proxy/quota/refusals.h"
+
+namespace gatehouse::quota {
+
+class SharedBrake {
+ public:
+  Brake::Decision offer(const queue::Stored& write, std::string_view connection, uint64_t now_ms);
+  void on_ended(uint64_t bytes);
+
+  void on_report(const Report& report, uint64_t now_ms);
+  bool begin_quota_lookup(uint64_t member_id, uint64_t now_ms);
+  void on_quota(uint64_t member_id, int64_t quota_bytes);
+  // A member does not give its size or its quota.
+  void on_obstacle(std::string obstacle, uint64_t now_ms);
+  // Why nothing can be refused. Empty if the brake works, or has not been needed yet.
+  std::string obstacle() const;
+
+  bool awaits_names(std::string_view connection) const;
+  std::vector<Refusal> name(std::string_view connection, std::string_view user,
+                            std::string_view client, uint64_t now_ms);
+  // Empty as soon as there is room again.
+  std::vector<Refusal> refusals(uint64_t now_ms) const;
+
+ private:
+  mutable Mutex mutex_;
+  Brake brake_ GUARDED_BY(mutex_);
+  Refusals refusals_ GUARDED_BY(mutex_);
+  std::string obstacle_ GUARDED_BY(mutex_);
+};
+
+}  // namespace gatehouse::quota

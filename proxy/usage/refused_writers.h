@@ -1,0 +1,30 @@
+// Tells the operator which writers the brake (proxy/quota) refuses.
+//
+// Thread: any.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/env/byte_stream.h"
+#include "common/log/log.h"
+#include "proto/usage.pb.h"
+#include "proxy/quota/shared_brake.h"
+#include "proxy/usage/local_clients.h"
+
+namespace gatehouse::usage {
+
+// A call of this peer has failed for lack of space. If the brake has refused it and does not know
+// yet who that is, this finds the program and logs it.
+void name_refused_writer(quota::SharedBrake& brake, LocalClients& programs,
+                         const log::Logger& logger, std::string_view user,
+                         const env::PeerInfo& peer, uint64_t now_ms);
+
+gatehousepb::RefusedRow row_of(const quota::Refusal& refusal);
+
+// Lines for /readyz. Anybody may read them, so they name only anonymous writers.
+std::vector<std::string> quota_problems(const quota::SharedBrake& brake, uint64_t now_ms);
+
+}  // namespace gatehouse::usage
