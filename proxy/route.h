@@ -149,7 +149,8 @@ class Route {
   usage::Recorder recorder_{
       loop_, *shared_.usage.meter,
       usage::recorder_options(shared_.usage, voucher(), shared_.process.audit.get(), shared_.name,
-                              shared_.brake, shared_.logger)};
+                              {shared_.brake, *shared_.usage.local_clients,
+                               shared_.process.background, shared_.logger})};
   rpc::LastingCalls waiting_calls_;
   std::optional<env::Timer> waiting_calls_timer_;
   std::optional<key_space::KeySpace> key_space_;  // where there is a namespace

@@ -304,7 +304,7 @@ void CallRecord::end(const Status& status) {
     pending_.leases = method_.grants_lease ? 1 : 0;
   }
   if (!status.ok() && recorder_.options().on_no_space && etcd::errors::kNoSpace.matches(status)) {
-    recorder_.options().on_no_space(user_.view(), peer_, recorder_.now_ms());
+    recorder_.options().on_no_space(user_.view(), peer_, recorder_.executor());
   }
   if (pending_.requests > 0 || pending_.errors > 0) flush(prefix_.view());
   if (entry_ && (!watches_ || is_refusal(status))) audit(status);

@@ -41,7 +41,7 @@ class Recorder {
     // For the audit log. If it is set, local clients are also counted by connection.
     FindLocalClient find_local_client;
     // Learns of each call that fails for lack of space in the database.
-    std::function<void(std::string_view user, const env::PeerInfo&, uint64_t now_ms)> on_no_space;
+    std::function<void(std::string_view user, const env::PeerInfo&, env::Executor&)> on_no_space;
   };
 
   // The meter and what the options point to outlive it. It outlives the calls that it records.

@@ -213,6 +213,7 @@ class Backend {
   // About what size_bytes() will be once all that is published is committed: what the quota counts,
   // so that a store does not run over it by what fits between two commits.
   virtual uint64_t expected_size_bytes() const = 0;
+  virtual uint64_t expected_in_use_bytes() const { return size_in_use_bytes(); }
   virtual size_t open_readers() const = 0;
 
   // A copy of the committed file, streamed to `sink` in pieces while writes go on. Commits first.

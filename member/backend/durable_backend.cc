@@ -59,9 +59,11 @@ void DurableBackend::note_sizes() {
 }
 
 uint64_t DurableBackend::expected_size_bytes() const {
-  const uint64_t with_waiting = size_in_use_.load(std::memory_order_relaxed) +
-                                waiting_.load(std::memory_order_relaxed);
-  return std::max(size_.load(std::memory_order_relaxed), with_waiting);
+  return std::max(size_.load(std::memory_order_relaxed), expected_in_use_bytes());
+}
+
+uint64_t DurableBackend::expected_in_use_bytes() const {
+  return size_in_use_.load(std::memory_order_relaxed) + waiting_.load(std::memory_order_relaxed);
 }
 
 // The writer.

@@ -43,6 +43,7 @@ class DurableBackend final : public Backend, private Writer {
   uint64_t size_in_use_bytes() const override { return size_in_use_.load(); }
   uint64_t size_live_bytes() const override { return size_live_.load(); }
   uint64_t expected_size_bytes() const override;
+  uint64_t expected_in_use_bytes() const override;
   size_t open_readers() const override { return readers_->load(std::memory_order_relaxed); }
   Status snapshot(
       const std::function<Status(uint64_t total, std::string_view piece)>& sink) override;

@@ -1,5 +1,7 @@
 #include "member/replica/status.h"
 
+#include <algorithm>
+
 #include "etcd/errors.h"
 #include "proto/rpc.pb.h"
 
@@ -9,8 +11,10 @@ std::string status_fields(const StatusFacts& facts) {
   const Progress& progress = facts.progress;
   etcdserverpb::StatusResponse response;
   response.set_version(std::string(facts.version));
-  response.set_dbsize(static_cast<int64_t>(facts.backend.size_bytes()));
-  response.set_dbsizeinuse(static_cast<int64_t>(facts.backend.size_in_use_bytes()));
+  // The quota counts writes that are not committed yet, so a proxy must see them to stop in time.
+  const uint64_t in_use = facts.backend.expected_in_use_bytes();
+  response.set_dbsize(static_cast<int64_t>(std::max(facts.backend.size_bytes(), in_use)));
+  response.set_dbsizeinuse(static_cast<int64_t>(in_use));
   response.set_dbsizequota(static_cast<int64_t>(facts.quota_bytes));
   response.set_leader(progress.leader);
   response.set_raftindex(progress.committed);

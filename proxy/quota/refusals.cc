@@ -24,23 +24,24 @@ void Refusals::add(const Writer& writer, std::string_view connection, uint64_t n
   }
 }
 
-bool Refusals::awaits_names(std::string_view connection) const {
-  return std::ranges::any_of(
-      entries_, [connection](const Entry& each) { return each.unnamed_connection == connection; });
-}
-
-std::vector<Refusal> Refusals::name(std::string_view connection, std::string_view user,
-                                    std::string_view client, uint64_t now_ms) {
+std::vector<Refusal> Refusals::identify(std::string_view connection, std::string_view user,
+                                        uint64_t now_ms) {
   std::vector<Refusal> named;
   for (Entry& entry : entries_) {
     if (entry.unnamed_connection != connection) continue;
     entry.unnamed_connection.reset();
     entry.named_ms = now_ms;
     entry.refusal.user = user;
-    entry.refusal.client = client;
+    entry.refusal.client = connection;
     named.push_back(entry.refusal);
   }
   return named;
+}
+
+void Refusals::set_client(std::string_view directory, std::string_view client) {
+  for (Entry& entry : entries_) {
+    if (entry.refusal.directory == directory) entry.refusal.client = client;
+  }
 }
 
 std::vector<Refusal> Refusals::current(uint64_t now_ms) const {

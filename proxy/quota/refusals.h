@@ -32,11 +32,11 @@ class Refusals {
   static constexpr uint64_t kKeepMs = 60'000;
 
   void add(const Writer& writer, std::string_view connection, uint64_t now_ms);
-  bool awaits_names(std::string_view connection) const;
-  // Returns the refusals that have been named.
-  std::vector<Refusal> name(std::string_view connection, std::string_view user,
-                            std::string_view client, uint64_t now_ms);
-  // Those that have been named, the heaviest first.
+  // Gives the user and the connection to the refusals that wait for this connection, and returns them.
+  std::vector<Refusal> identify(std::string_view connection, std::string_view user,
+                                uint64_t now_ms);
+  void set_client(std::string_view directory, std::string_view client);
+  // Those that have been identified, the heaviest first.
   std::vector<Refusal> current(uint64_t now_ms) const;
 
  private:

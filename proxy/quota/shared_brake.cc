@@ -44,15 +44,15 @@ std::string SharedBrake::obstacle() const {
   return obstacle_;
 }
 
-bool SharedBrake::awaits_names(std::string_view connection) const {
+std::vector<Refusal> SharedBrake::identify(std::string_view connection, std::string_view user,
+                                           uint64_t now_ms) {
   const MutexLock lock(mutex_);
-  return refusals_.awaits_names(connection);
+  return refusals_.identify(connection, user, now_ms);
 }
 
-std::vector<Refusal> SharedBrake::name(std::string_view connection, std::string_view user,
-                                       std::string_view client, uint64_t now_ms) {
+void SharedBrake::set_client(std::string_view directory, std::string_view client) {
   const MutexLock lock(mutex_);
-  return refusals_.name(connection, user, client, now_ms);
+  refusals_.set_client(directory, client);
 }
 
 std::vector<Refusal> SharedBrake::refusals(uint64_t now_ms) const {

@@ -28,9 +28,9 @@ class SharedBrake {
   // Why nothing can be refused. Empty if the brake works, or has not been needed yet.
   std::string obstacle() const;
 
-  bool awaits_names(std::string_view connection) const;
-  std::vector<Refusal> name(std::string_view connection, std::string_view user,
-                            std::string_view client, uint64_t now_ms);
+  std::vector<Refusal> identify(std::string_view connection, std::string_view user,
+                                uint64_t now_ms);
+  void set_client(std::string_view directory, std::string_view client);
   // Empty as soon as there is room again.
   std::vector<Refusal> refusals(uint64_t now_ms) const;
 

@@ -1,6 +1,7 @@
 #include "proxy/usage/refused_writers.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 
 #include "etcd/usage/forwarded.h"
@@ -9,19 +10,30 @@
 
 namespace gatehouse::usage {
 
-void name_refused_writer(quota::SharedBrake& brake, LocalClients& programs,
-                         const log::Logger& logger, std::string_view user,
-                         const env::PeerInfo& peer, uint64_t now_ms) {
-  const std::string_view connection = client_name(peer.address);
-  if (!brake.awaits_names(connection)) return;
-  const std::optional<LocalClient> local = programs.find_quickly(local_connection(peer));
-  const std::string client = local ? describe(*local, connection) : std::string(connection);
-  for (const quota::Refusal& refusal : brake.name(connection, user, client, now_ms)) {
-    const gatehousepb::RefusedRow row = row_of(refusal);
-    LOG_WARN(logger, "refusing a writer that would fill the database",
-             {"directory", row.directory()}, {"user", row.user()}, {"client", row.client()},
-             {"bytes-per-minute", row.offered_bytes()}, {"remedy", kRefusedWriterRemedy});
-  }
+void RefusedWriters::operator()(std::string_view user, const env::PeerInfo& peer,
+                                env::Executor& executor) const {
+  const std::string address(client_name(peer.address));
+  const std::vector<quota::Refusal> refusals = brake.identify(address, user, executor.now_ms());
+  if (refusals.empty()) return;
+  const auto report = [self = *this, refusals, address](const std::optional<LocalClient>& local) {
+    for (quota::Refusal refusal : refusals) {
+      refusal.client = local ? describe(*local, address) : address;
+      self.brake.set_client(refusal.directory, refusal.client);
+      const gatehousepb::RefusedRow row = row_of(refusal);
+      LOG_WARN(self.logger, "refusing a writer that would fill the database",
+               {"directory", row.directory()}, {"user", row.user()}, {"client", row.client()},
+               {"bytes-per-minute", row.offered_bytes()}, {"remedy", kRefusedWriterRemedy});
+    }
+  };
+  // A short-lived client may have left before a search in the background begins.
+  const std::string connection(local_connection(peer));
+  const std::optional<LocalClient> quick = programs.find_quickly(connection);
+  if (!quick || quick->pid != 0) return report(quick);
+  const auto search_longer = [&all = programs, connection, quick, report] {
+    ProcessSearch search(ProcessSearch::Clock::now() + std::chrono::seconds(5));
+    report(all.find(connection, search).or_else([&quick] { return quick; }));
+  };
+  background.run(executor, search_longer, [] {});
 }
 
 gatehousepb::RefusedRow row_of(const quota::Refusal& refusal) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/env/background_pool.h"
 #include "common/env/byte_stream.h"
 #include "common/log/log.h"
 #include "proto/usage.pb.h"
@@ -16,11 +17,17 @@
 
 namespace gatehouse::usage {
 
-// A call of this peer has failed for lack of space. If the brake has refused it and does not know
-// yet who that is, this finds the program and logs it.
-void name_refused_writer(quota::SharedBrake& brake, LocalClients& programs,
-                         const log::Logger& logger, std::string_view user,
-                         const env::PeerInfo& peer, uint64_t now_ms);
+// Copies share all parts, which outlive the background's work.
+struct RefusedWriters {
+  // A call of this peer has failed for lack of space. If the brake has refused it and does not know
+  // yet who that is, this finds the program and logs it.
+  void operator()(std::string_view user, const env::PeerInfo& peer, env::Executor& executor) const;
+
+  quota::SharedBrake& brake;
+  LocalClients& programs;
+  env::BackgroundPool& background;
+  const log::Logger& logger;
+};
 
 gatehousepb::RefusedRow row_of(const quota::Refusal& refusal);
 

@@ -15,7 +15,6 @@
 #include "etcd/usage/live_scan.h"
 #include "etcd/usage/report.h"
 #include "proto/autopilot_service.pb.h"
-#include "proxy/usage/refused_writers.h"
 
 namespace gatehouse::usage {
 namespace {
@@ -231,8 +230,8 @@ class ProxyAutopilot final : public ForwardedCall<gatehousepb::AutopilotRequest>
 }  // namespace
 
 Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* voucher,
-                                   AuditLog* audit, std::string route, quota::SharedBrake& brake,
-                                   const log::Logger& logger) {
+                                   AuditLog* audit, std::string route,
+                                   const RefusedWriters& refused) {
   const auto identify = [&shared, voucher](
                             const rpc::Metadata& metadata,
                             const env::PeerInfo& peer) -> std::optional<std::string> {
@@ -246,8 +245,7 @@ Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* 
           &shared.logins,
           std::move(route),
           std::bind_front(&LocalClients::find_quickly, shared.local_clients),
-          std::bind_front(name_refused_writer, std::ref(brake), std::ref(*shared.local_clients),
-                          std::cref(logger))};
+          refused};
 }
 
 void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,

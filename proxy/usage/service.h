@@ -13,6 +13,7 @@
 #include "proxy/usage/held_clients.h"
 #include "proxy/usage/history.h"
 #include "proxy/usage/local_clients.h"
+#include "proxy/usage/refused_writers.h"
 
 namespace gatehouse::usage {
 
@@ -27,8 +28,8 @@ struct RouteUsage {
 
 // `voucher` and `audit` may be null. All references outlive the result.
 Recorder::Options recorder_options(RouteUsage& shared, const identity::Voucher* voucher,
-                                   AuditLog* audit, std::string route, quota::SharedBrake& brake,
-                                   const log::Logger& logger);
+                                   AuditLog* audit, std::string route,
+                                   const RefusedWriters& refused);
 
 // Adds the methods to the server of one loop. All references outlive its calls.
 void add_proxy_service(rpc::Server& server, upstream::Upstream& members, const RouteUsage& shared,

@@ -56,7 +56,7 @@ CASES = {
     "small-values": Case(LARGE | {"inFlight": 200, "valueBytes": 1000, "writtenKeys": 1000}, quota_mib=64),
     "transactions": Case(LARGE | {"kind": "txn-put"}, cluster.OURS),
     "twenty-proxies": Case(MIXED, proxies=20, compactions=2),
-    "twenty-proxies-ours": Case(MIXED, cluster.OURS, proxies=20),
+    "twenty-proxies-ours": Case(MIXED, cluster.OURS, proxies=20, compactions=3),
     "subdirectories": Case(SCATTERED | {"parent": "/jobs"}, cluster.ETCD_34, proxies=20),
     "top-directories": Case(SCATTERED),
     "fragmented": Case(LARGE | {"kind": "txn-put", "inFlight": 40, "valueBytes": 20_000}, then=LARGE | {"valueBytes": 500_000}),
@@ -95,6 +95,10 @@ class Site:
 
     def share(self, field: str) -> float:
         return int(self.status()[field]) / self.quota
+
+    def check_no_alarm(self) -> None:
+        status = self.status()
+        assert not status.get("errors"), f"{status['errors']} at {self.share('dbSize'):.1%} of the quota"
 
     def compact(self) -> None:
         self._root("/v3/kv/compaction", {"revision": self.status()["header"]["revision"], "physical": True})
@@ -138,6 +142,7 @@ def run_away(site: Site) -> str:
     writer.start()
     successes, resumed_s = await_refusal(writer), []
     used = site.share("dbSize")
+    site.check_no_alarm()
     assert used >= 1 - max(0.05, 16 / case.quota_mib), f"the runaway was refused at {used:.1%} of the quota"
     for _ in range(case.compactions):
         if case.then:
@@ -174,7 +179,7 @@ def run_case(name: str, options: argparse.Namespace, directory: pathlib.Path) ->
             site = Site(CASES[name], options, directory, stack)
             with site.light_writer():
                 outcome = stay_healthy(site) if site.case.healthy else run_away(site)
-            assert not site.status().get("errors"), site.status()["errors"]
+            site.check_no_alarm()
             print(f"ok: {name}, {time.monotonic() - began:.0f} s, {outcome}, file at {site.share('dbSize'):.1%}", flush=True)
     except (AssertionError, OSError, CallError, cluster.StartError) as error:
         print(f"FAILED: {name}\n    {support.describe(error)}", flush=True)

@@ -6,10 +6,12 @@ import os
 import re
 
 from tests.e2e import support
+from tests.e2e.auth_support import PASSWORD
 from tests.e2e.usage_support import UsageCase, tool
 from tests.lib import cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64, post
+from tests.lib.relay import Relay
 
 QUOTA = "--quota-backend-bytes=16777216"
 REFUSING = "refusing a writer that would fill the database"
@@ -66,7 +68,8 @@ class FullDatabase(UsageCase):
     def test_names_a_user_only_to_root(self):
         users = self.users(QUOTA, kind=cluster.OURS)
         proxy = self.proxy(users.etcd.endpoints)
-        self.fill(self.rest(proxy, users.login("app")), "/jobs/secret/1")
+        token = post(proxy, "/v3/auth/authenticate", {"name": "app", "password": PASSWORD})["token"]
+        self.fill(self.rest(proxy, token), "/jobs/secret/1")
         self.assertRegex(self.assert_logs(proxy, REFUSING), r'/jobs/secret/.*"app"')
         self.assertIn("refused near the quota: a user whom gatehousectl top names", self.page(proxy, "/readyz?verbose"))
         for command in ("doctor", "top"):
@@ -87,15 +90,13 @@ class FullDatabase(UsageCase):
 
     def test_without_the_quota_nothing_is_refused_and_doctor_says_why(self):
         etcd = self.etcd()
-        grpc_only = f"127.0.0.1:{cluster.free_port()}"
-        # The gRPC proxy of etcd 3.4 serves its own metrics, not those of a member.
-        self.daemon(cluster.oracle_bin() / "etcd", "grpc-proxy", "start", f"--endpoints={etcd.endpoint}", f"--listen-addr={grpc_only}",
-                    name="grpc-proxy").await_port(int(grpc_only.rpartition(":")[2]))
-        proxy = self.proxy([grpc_only])
+        balancer = self.enterContext(Relay(etcd.endpoint))
+        balancer.grpc_only = True
+        proxy = self.proxy([balancer.endpoint])
         self.fill(self.rest(proxy))
         self.assertIn("NOSPACE", cluster.ctl(etcd, "alarm", "list"))
         self.assertNotIn(REFUSING, proxy.log())
-        self.assertIn(f"cannot stop a writer from filling the database: {grpc_only} shows its quota only in /metrics",
+        self.assertIn(f"cannot stop a writer from filling the database: {balancer.endpoint} shows its quota only in /metrics",
                       tool(proxy.endpoint, "doctor", user="")[1])
 
 

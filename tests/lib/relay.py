@@ -22,6 +22,7 @@ class Relay:
         self._allowance = None  # under the lock: bytes that may still pass before hold()
         self.bytes_per_s = None  # limits the answers on each connection
         self.request_delay_s = 0
+        self.grpc_only = False  # ends a connection at an HTTP/1 GET
         threading.Thread(target=self._accept, daemon=True).start()
 
     def hold(self):
@@ -97,6 +98,8 @@ class Relay:
                     self._count(len(data))
                     if rate := self.bytes_per_s:
                         time.sleep(len(data) / rate)
+                elif self.grpc_only and data.startswith(b"GET /"):
+                    break
                 elif self.request_delay_s:
                     time.sleep(self.request_delay_s)
                 if answers and not self._answers_pass.is_set():

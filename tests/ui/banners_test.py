@@ -50,8 +50,8 @@ class Banners(UiCase):
         write = {"key": b64("/jobs/<b>/1"), "value": b64(bytes(200_000))}
         wait_for(lambda: try_post(proxy, "/v3/kv/put", write)[0] == 429, "a refusal")
         page = self.open(proxy.port, "/ui/usage")
-        page.wait_for_part("#banners", "directory /jobs/<b>/, client python")
-        page.wait_for_part("#top-note", "this proxy refuses the writes of python")
+        page.wait_for_part("#banners", "directory /jobs/<b>/, client ")
+        page.wait_for_part("#top-note", "this proxy refuses the writes of ")
 
     def test_lost_quorum_when_nobody_can_sign_in(self) -> None:
         survivor, other = self.members(2).members

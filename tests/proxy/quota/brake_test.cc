@@ -203,16 +203,16 @@ TEST_F(QuotaBrake, ALeakOfLeasesDoesNotStopOtherGrants) {
 TEST(QuotaRefusals, AreNamedOnceAMinuteAndThenForgotten) {
   Refusals refusals;
   refusals.add({"/jobs/", 5}, "a", 0);
-  EXPECT_FALSE(refusals.awaits_names("b"));
+  EXPECT_TRUE(refusals.identify("b", "other", 0).empty());
   EXPECT_TRUE(refusals.current(0).empty());
-  EXPECT_EQ(refusals.name("a", "batch", "python3", 0).size(), 1U);
+  EXPECT_EQ(refusals.identify("a", "batch", 0).size(), 1U);
   refusals.add({"/jobs/", 7}, "a", 59'000);
-  EXPECT_FALSE(refusals.awaits_names("a"));
+  EXPECT_TRUE(refusals.identify("a", "batch", 59'000).empty());
   ASSERT_EQ(refusals.current(59'000).size(), 1U);
   EXPECT_EQ(refusals.current(59'000)[0].user, "batch");
   EXPECT_EQ(refusals.current(59'000)[0].offered_bytes, 7U);
   refusals.add({"/jobs/", 7}, "b", 60'000);
-  EXPECT_TRUE(refusals.awaits_names("b"));
+  EXPECT_EQ(refusals.identify("b", "batch", 60'000).size(), 1U);
   EXPECT_TRUE(refusals.current(121'000).empty());
 }
 
