@@ -4,8 +4,9 @@
 // quota within an hour, at the rate that it has offered over the last minute. The heaviest writers
 // thus stop first, on however many hosts they run, and proxies need not agree with each other.
 //
-// Writes that the last report cannot have included count as used. Without a current report, nothing
-// is refused.
+// Writes count as used until a report shows them. Fragmented pages count as room for a write that
+// could not endanger the quota even if it did not fit them. Without a current report, nothing is
+// refused.
 //
 // Pure: time comes in with each call. One thread at a time.
 #pragma once
@@ -45,12 +46,20 @@ class Brake {
   const Databases& databases() const { return databases_; }
 
  private:
+  // A write takes about this long from being sent until it is committed, or up to twice as long.
+  static constexpr uint64_t kCommitMs = 500;
+
+  // Adds `bytes`, and returns those that have been passed on in this period and the one before.
+  int64_t add_recent(int64_t bytes, uint64_t now_ms);
   bool should_ask(const std::optional<Room>& room, bool refused, uint64_t now_ms) const;
 
   Databases databases_;
   Writers writers_;
   int64_t in_flight_bytes_ = 0;
   int64_t unreported_bytes_ = 0;
+  uint64_t period_ = 0;  // of kCommitMs
+  int64_t current_bytes_ = 0;
+  int64_t previous_bytes_ = 0;
   int64_t bytes_since_asking_ = 0;
   std::optional<uint64_t> asked_ms_;
 };

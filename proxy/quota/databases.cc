@@ -30,7 +30,8 @@ void Databases::on_report(const Report& report, uint64_t now_ms) {
     database.unusable_bytes = 0;
   } else if (report.file_bytes > database.report.file_bytes) {
     // Pages that a compaction has freed since the last report may have come after the growth.
-    database.unusable_bytes = free_bytes(database.report);
+    const bool compacted = report.bytes_in_use < database.report.bytes_in_use;
+    database.unusable_bytes = free_bytes(compacted ? database.report : report);
   }
   database.unusable_bytes = std::min(database.unusable_bytes, free_bytes(report));
   database.report = report;
@@ -40,7 +41,7 @@ void Databases::on_report(const Report& report, uint64_t now_ms) {
 bool Databases::begin_quota_lookup(uint64_t member_id, uint64_t now_ms) {
   Database& database = database_of(member_id);
   const std::optional<Room> room = database.room();
-  const bool urgent = database.looked_up_quota_bytes == 0 || (room && room->in_reserve());
+  const bool urgent = room ? room->in_reserve() : database.looked_up_quota_bytes >= 0;
   const uint64_t pause_ms = urgent ? kValidMs : kLookUpAgainMs;
   if (database.report.quota_bytes != 0) return false;
   if (database.looked_up_ms && now_ms < *database.looked_up_ms + pause_ms) return false;
@@ -72,10 +73,14 @@ Databases::Database& Databases::database_of(uint64_t member_id) {
 
 std::optional<Room> Databases::Database::room() const {
   const int64_t quota = report.quota_bytes != 0 ? report.quota_bytes : looked_up_quota_bytes;
-  if (quota <= 0) return std::nullopt;
+  // A file that has outgrown a quota that was looked up suggests that the quota has been raised.
+  if (quota <= 0 || (report.quota_bytes == 0 && report.file_bytes > quota)) return std::nullopt;
+  const int64_t reserve = reserve_of(quota);
   return Room{.bytes = quota - report.bytes_in_use - unusable_bytes,
-              .reserve_bytes = reserve_of(quota),
+              .reserve_bytes = reserve,
               .growth_bytes = quota - report.file_bytes,
+              .bytes_in_use = report.bytes_in_use,
+              .fragmented_bytes = std::max<int64_t>(unusable_bytes - reserve, 0),
               .reported_ms = reported_ms};
 }
 

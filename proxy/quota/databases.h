@@ -25,6 +25,10 @@ struct Room {
   int64_t bytes = 0;  // that are not used; negative beyond the quota
   int64_t reserve_bytes = 0;
   int64_t growth_bytes = 0;  // by which the file may still grow
+  int64_t bytes_in_use = 0;
+  // The used free pages beyond one reserve. They are holes between live keys, in which small values
+  // may still fit.
+  int64_t fragmented_bytes = 0;
   uint64_t reported_ms = 0;
 
   bool in_reserve() const { return bytes < reserve_bytes; }

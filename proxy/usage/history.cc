@@ -34,7 +34,7 @@ void History::update(const Meter& meter, uint64_t now_ms, const FindLocalClient&
   for (Ranking& ranking : rankings) {
     gatehousepb::TopRequest request;
     request.set_order(ranking.order);
-    request.set_limit(anonymous ? kRankedRows : 0);
+    request.set_limit(anonymous && !private_names_ ? kRankedRows : 0);
     ranking.traffic = hour.top(request);
   }
   const MutexLock rankings_lock(rankings_mutex_);

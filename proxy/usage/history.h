@@ -29,6 +29,9 @@ class History {
     gatehousepb::Traffic traffic;
   };
 
+  // With `private_names`, public_rankings() never has more than the totals.
+  explicit History(bool private_names = false) : private_names_(private_names) {}
+
   // Takes over what the meter has counted since the last call.
   void update(const Meter& meter, uint64_t now_ms, const FindLocalClient& find);
   // As Meter::report().
@@ -49,6 +52,7 @@ class History {
   TrafficSum sum(const Meter& meter, uint64_t now_ms, uint64_t window_ms,
                  const FindLocalClient& find) const REQUIRES(mutex_);
 
+  const bool private_names_;
   Mutex mutex_;
   std::array<Period, kPeriods> periods_ GUARDED_BY(mutex_);
   uint64_t next_meter_period_ GUARDED_BY(mutex_) = 0;

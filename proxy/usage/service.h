@@ -20,8 +20,10 @@ namespace gatehouse::usage {
 // What the event loops share of one route.
 struct RouteUsage {
   const std::shared_ptr<LocalClients> local_clients;
+  // Certificates guard the keys, so that not everybody who can read the metrics may see their names.
+  const bool private_names = false;
   const std::shared_ptr<Meter> meter = std::make_shared<Meter>();  // also held by background work
-  const std::shared_ptr<History> history = std::make_shared<History>();
+  const std::shared_ptr<History> history = std::make_shared<History>(private_names);
   const std::shared_ptr<HeldClients> held = std::make_shared<HeldClients>();
   TokenUsers logins;
 };

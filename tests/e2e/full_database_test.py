@@ -8,7 +8,7 @@ import re
 from tests.e2e import support
 from tests.e2e.auth_support import PASSWORD
 from tests.e2e.usage_support import UsageCase, tool
-from tests.lib import cluster
+from tests.lib import certificates, cluster
 from tests.lib.cluster import wait_for
 from tests.lib.etcd_rest import Rest, b64, post
 from tests.lib.relay import Relay
@@ -71,13 +71,24 @@ class FullDatabase(UsageCase):
         token = post(proxy, "/v3/auth/authenticate", {"name": "app", "password": PASSWORD})["token"]
         self.fill(self.rest(proxy, token), "/jobs/secret/1")
         self.assertRegex(self.assert_logs(proxy, REFUSING), r'/jobs/secret/.*"app"')
-        self.assertIn("refused near the quota: a user whom gatehousectl top names", self.page(proxy, "/readyz?verbose"))
+        self.assertIn("refused near the quota: a client that gatehousectl top names", self.page(proxy, "/readyz?verbose"))
         for command in ("doctor", "top"):
             self.assertIn("directory /jobs/secret/, user app, client python", tool(proxy.endpoint, command)[1])
         total = re.compile(r'gatehouse_proxy_top_written_bytes{by="prefix",name="\(other\)"} [1-9]')
         wait_for(lambda: total.search(self.page(proxy, "/proxy/metrics")), "the history to be updated")
         for path in ("/proxy/metrics", "/readyz?verbose"):
             self.assertNotRegex(self.page(proxy, path), "secret|python")
+
+    def test_names_nobody_if_certificates_guard_the_keys(self):
+        tls = certificates.make(self.scratch())
+        etcd = cluster.EtcdCluster(1, self.scratch(), [QUOTA], tls, cluster.OURS, on_member=self.keep).start()
+        proxy = self.proxy([f"https://{etcd.endpoint}"], f"--cacert={tls.ca}", f"--cert={tls.cert}", f"--key={tls.key}")
+        self.fill(self.rest(proxy), "/jobs/secret/1")
+        self.assert_logs(proxy, REFUSING)
+        self.assertIn("a client that gatehousectl top names", self.page(proxy, "/readyz?verbose"))
+        total = re.compile(r'gatehouse_proxy_top_written_bytes{by="prefix",name="\(other\)"} [1-9]')
+        wait_for(lambda: total.search(self.page(proxy, "/proxy/metrics")), "the history to be updated")
+        self.assertNotRegex(self.page(proxy, "/proxy/metrics"), "secret|python")
 
     def test_the_only_writer_resumes_after_a_compaction(self):
         for kind in (cluster.ETCD_34, cluster.OURS):

@@ -34,6 +34,7 @@ TEST(QuotaDatabases, FreePagesCountUnlessTheFileGrewBesideThem) {
   const std::vector<Case> cases = {
       {"a new proxy trusts them", {{970, 100}}, 100},
       {"a compaction", {{900, 900}, {970, 970}, {970, 100}}, 100},
+      {"pages that the last commit has left over", {{900, 900}, {970, 950}}, 970},
       {"growth just before a compaction", {{960, 960}, {970, 100}}, 100},
       {"values that do not fit", {{950, 100}, {960, 110}}, 960},
       {"a compaction after those", {{950, 100}, {960, 110}, {960, 80}}, 930},
@@ -76,6 +77,8 @@ TEST(QuotaDatabases, AQuotaThatLeadsToRefusalsIsSoonLookedUpAgain) {
   databases.on_quota(1, kQuota);
   EXPECT_FALSE(looks_up(100, 60'000));
   EXPECT_TRUE(looks_up(990, 61'000));
+  EXPECT_TRUE(looks_up(1500, 71'000));
+  EXPECT_FALSE(databases.least_room(71'000)) << "the quota has been raised";
 }
 
 TEST(QuotaInMetrics, IsReadInAnyNotation) {
@@ -133,14 +136,30 @@ TEST_F(QuotaBrake, WritesCountUntilAReportCanIncludeThem) {
   report(900);
   EXPECT_TRUE(write("/jobs/a", 100).refused);
   brake_.on_ended(51 * kMiB);
-  report(900);
+  report(930);
+  EXPECT_TRUE(write("/jobs/a", 100).refused) << "the rest is not committed yet";
+  now_ms_ += 1000;
+  report(930);
   EXPECT_FALSE(write("/jobs/a", 100).refused) << "their comparisons have failed";
+}
+
+TEST_F(QuotaBrake, OnlyValuesThatEndangerTheQuotaAreKeptFromAFragmentedFile) {
+  const auto grow_to = [this](int64_t file_mib) {
+    brake_.on_report({1, file_mib * kMiB, 250 * kMiB, kQuota}, now_ms_ += 1000);
+  };
+  grow_to(958);
+  grow_to(960);
+  EXPECT_TRUE(write("/secrets/a", kMiB).refused);
+  for (int i = 0; i < 200; ++i) ASSERT_FALSE(write("/configmaps/a", 16'000).refused);
+  grow_to(999);
+  EXPECT_TRUE(write("/configmaps/a", 20'000).refused) << "these did not fit either";
 }
 
 TEST_F(QuotaBrake, AsksMoreOftenAsTheFileFills) {
   const auto asks = [this](int64_t used_mib) {
     int count = 0;
     for (int i = 0; i < 100; ++i) {
+      report(used_mib + 1);
       report(used_mib);
       count += write("/jobs/a", kMiB).ask ? 1 : 0;
     }
