@@ -13,6 +13,7 @@
 #include "common/tls/file_metrics.h"
 #include "proxy/greeting.h"
 #include "proxy/options/files.h"
+#include "proxy/remote_certificates.h"
 #include "proxy/settings.h"
 
 namespace gatehouse::proxy {
@@ -119,6 +120,7 @@ Status Node::load() {
   if (!audit.ok()) return audit.status();
   process_.audit = *std::move(audit);
   tls::add_file_metrics(process_.registry, "client", client_tls_.get());
+  add_remote_expiry(process_.registry, "client", "client", client_tls_.get(), logger_);
   process_.registry
       .gauge_family("gatehouse_proxy_build_info", "Always 1; the label holds the running version.",
                     {"version"})

@@ -102,7 +102,7 @@ const char* cause_of_denial(const Shared& shared) {
 std::vector<std::string> other_problems(const Shared& shared, uint64_t now_ms) {
   std::vector<std::string> problems;
   if (shared.name.empty()) problems = shared.process.host_problems();
-  problems.append_range(usage::quota_problems(shared.brake, now_ms));
+  problems.append_range(usage::quota_problems(shared.brake, shared.usage.private_names, now_ms));
   const auto list = shared.mirrors.list();
   for (const auto& each : *list) {
     if (each->automatic() || shared.mirrors.is_internal(*each)) continue;
@@ -182,6 +182,15 @@ Route::Route(loop::EventLoop& loop, Shared& shared, const RouteOptions& options,
              [&shared] { return dns_access_problem(shared.mirrors); },
              [&shared, &loop] { return other_problems(shared, loop.now_ms()); }} {
   if (tracer != nullptr) server_.trace_with(*tracer);
+  if (options.upstream.first_loop && shared.member_tls != nullptr) {
+    member_handshakes_.emplace(loop, tls_, [this] {
+      std::vector<std::string> addresses = upstream_.endpoints();
+      std::erase_if(addresses, [this](const std::string& address) {
+        return !speaks_tls(address, options_.tls_unless_stated);
+      });
+      return addresses;
+    });
+  }
   if (!options.key_namespace.empty()) {
     key_space_.emplace(options.key_namespace);
     confined_.emplace(options.server);

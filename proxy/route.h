@@ -37,6 +37,7 @@
 #include "proxy/mirror/keeper.h"
 #include "proxy/process.h"
 #include "proxy/quota/shared_brake.h"
+#include "proxy/remote_certificates.h"
 #include "proxy/upstream/account.h"
 #include "proxy/upstream/endpoint_table.h"
 #include "proxy/upstream/member_sync.h"
@@ -65,6 +66,7 @@ struct RouteOptions {
   std::string key_namespace;             // "": none
   std::optional<v2keys::Options> v2;     // --enable-v2
   bool ends_v2_nodes = false;            // one loop of several does
+  bool private_names = false;            // see usage::RouteUsage
   bool idle_method_metrics = true;       // --metrics-idle-methods
 };
 
@@ -86,7 +88,7 @@ struct Shared {
   quota::SharedBrake brake;
   const gateway::Metrics gateway_metrics{registry, "gatehouse_proxy_rest",
                                          options.idle_method_metrics};
-  usage::RouteUsage usage{process.local_clients};
+  usage::RouteUsage usage{process.local_clients, options.private_names};
   mirror::Mirrors mirrors;
   // Null where mirrors leave nothing on disk; else with a thread that may wait for it.
   std::unique_ptr<loop::LoopThreads> disk_thread;
@@ -177,6 +179,7 @@ class Route {
   upstream::PreferredDialer http_dialer_;
   const admin::Context admin_;
   std::unique_ptr<upstream::MemberSync> member_sync_;
+  std::optional<MemberHandshakes> member_handshakes_;  // on the first loop, with TLS
   std::vector<std::unique_ptr<debug::Pages::Source>> sources_;
 };
 

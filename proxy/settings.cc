@@ -16,6 +16,7 @@
 #include "common/tls/self_signed.h"
 #include "etcd/gateway/refusal.h"
 #include "etcd/stall_timeout.h"
+#include "proxy/remote_certificates.h"
 #include "proxy/upstream/discovery.h"
 
 namespace gatehouse::proxy {
@@ -97,6 +98,9 @@ RouteOptions route_options(const Options& options, const Destination& destinatio
   if (destination.member_tls.ca_file.empty()) route.tls_server_name = destination.discovery_srv;
   route.idle_method_metrics = options.metrics_idle_methods;
   route.log_calls = options.log_calls;
+  route.private_names =
+      !destination.member_tls.cert_file.empty() ||
+      (options.client_tls && options.client_tls->client_auth != tls::ClientAuth::kNone);
   if (options.enable_v2) {
     // Only the member may time a write out: the proxy's error would not stop it.
     route.v2.emplace(v2keys::Options{
@@ -169,6 +173,8 @@ Status load_member_tls(const Destination& destination, const std::vector<std::st
   shared.member_tls = std::move(*for_calls);
   shared.member_http_tls = std::move(*for_http);
   tls::add_file_metrics(shared.registry, "member-dial", shared.member_tls.get());
+  add_remote_expiry(shared.registry, "member-dial", "member", shared.member_tls.get(),
+                    shared.logger);
   return Status();
 }
 

@@ -2,7 +2,7 @@
 gatehouse_library(common_tls_shared COLD
   SOURCES certificate_writer.cc cipher_suites.cc context.cc credentials.cc error_text.cc faults.cc files.cc names.cc
           random.cc reloading_context.cc revocations.cc self_signed.cc session.cc trust.cc verifier.cc key_ring.cc
-          web_signature.cc
+          seen_certificates.cc web_signature.cc
   DEPS common_base
   PRIVATE_DEPS common_codec common_env mbedtls PkgConfig::hogweed)
 

@@ -10,6 +10,7 @@
 #include "common/base/result.h"
 #include "common/tls/certificate.h"
 #include "common/tls/options.h"
+#include "common/tls/seen_certificates.h"
 
 namespace gatehouse::tls {
 
@@ -23,6 +24,7 @@ struct Credentials {
   std::vector<std::shared_ptr<const RevocationList>> revoked;
   // Follows `trusted` and `revoked` through later reloads. Null if neither can be reloaded.
   std::shared_ptr<Revocations> latest_revoked;
+  std::shared_ptr<SeenCertificates> seen;  // by the sessions of a ReloadingContext; otherwise null
   // Also send those trusted certificates that continue the identity's chain. OpenSSL only.
   bool complete_chain = false;
 };

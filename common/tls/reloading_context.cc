@@ -109,6 +109,7 @@ Result<std::shared_ptr<const Context>> ReloadingContext::create(
 
 Result<bool> ReloadingContext::load_all() const {
   Credentials credentials;
+  credentials.seen = std::make_shared<SeenCertificates>();
   for (Part& part : parts_) {
     part.detect_change();
     GATEHOUSE_RETURN_IF_ERROR(load(part.source, credentials));

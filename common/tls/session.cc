@@ -1,5 +1,6 @@
 #include "common/tls/session.h"
 
+#include <ctime>
 #include <utility>
 
 #include "common/base/check.h"
@@ -34,7 +35,13 @@ Status Session::feed(std::string_view ciphertext) {
   }
   self.input = ciphertext;
   Status status;
-  if (self.state == Impl::State::kHandshake) status = self.handshake();
+  if (self.state == Impl::State::kHandshake) {
+    status = self.handshake();
+    const std::shared_ptr<SeenCertificates>& seen = self.context->impl().credentials.seen;
+    if (seen != nullptr && self.state == Impl::State::kOpen && self.verifier.accepts()) {
+      seen->note(self.verifier.leaf(), std::time(nullptr));
+    }
+  }
   if (status.ok() && self.state == Impl::State::kOpen) status = self.read_records();
   self.input = {};
   return status;

@@ -23,6 +23,8 @@ void Verifier::check(const CertificateInfo& certificate, bool leaf) {
   }
   if (!leaf) return;
   checked_leaf_ = true;
+  leaf_ = {certificate.subject, certificate.not_before_s, certificate.not_after_s};
+  if (!host_.empty()) leaf_.name.append(" at ").append(host_);
   check_names(certificate);
 }
 

@@ -11,6 +11,7 @@
 #include "common/base/status.h"
 #include "common/tls/context_impl.h"
 #include "common/tls/revocations.h"
+#include "common/tls/seen_certificates.h"
 
 namespace gatehouse::tls {
 
@@ -44,6 +45,8 @@ class Verifier {
   Status error() const;
   // The certificates that were checked, if a reloaded CA file or CRL can revoke them.
   const std::vector<CertificateId>& chain() const { return chain_; }
+  // Named by its subject and, for a server, by the host. Requires accepts().
+  const SeenCertificates::Certificate& leaf() const { return leaf_; }
 
  private:
   void check_names(const CertificateInfo& leaf);
@@ -54,6 +57,7 @@ class Verifier {
   Refusal refusal_ = Refusal::kNone;
   std::string message_;
   std::vector<CertificateId> chain_;
+  SeenCertificates::Certificate leaf_;
 };
 
 }  // namespace gatehouse::tls

@@ -7,7 +7,7 @@ endif()
 
 # The same tests are linked with each engine.
 set(sources interop_test.cc names_test.cc options_test.cc reloading_context_test.cc self_signed_test.cc session_test.cc
-            verification_test.cc web_signature_test.cc)
+            seen_certificates_test.cc verification_test.cc web_signature_test.cc)
 if(TARGET common_tls_mbedtls)
   gatehouse_test(test_common_tls SOURCES ${sources} DEPS tls_test_certificates mbedtls FILTER "-*WithOpenSslEngine")
   set_target_properties(test_common_tls PROPERTIES GATEHOUSE_TLS mbedtls)
