@@ -1,10 +1,13 @@
 // How a proxy recognizes etcd's Go client, and makes it repeat a call at its next endpoint.
 #pragma once
 
+#include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "common/rpc/metadata.h"
 #include "etcd/errors.h"
+#include "etcd/watch_progress.h"
 
 namespace gatehouse::etcd {
 
@@ -13,6 +16,16 @@ inline constexpr std::string_view kClientApiVersionKey = "client-api-version";
 
 inline bool is_from_go_client(const rpc::Metadata& metadata) {
   return rpc::find(metadata, kClientApiVersionKey).has_value();
+}
+
+// Whether this client logs in again when its watch stream ends with Unavailable, and resumes the
+// watches without an error. The Go client does so since 3.5. jetcd resumes too, but reports the
+// error, and its user agent is that of any Java program. Node's etcd3 and python-etcd3 keep their
+// old token. See tests/clients/users_test.py.
+inline bool resumes_with_new_token(const rpc::Metadata& metadata) {
+  constexpr int64_t kFirstVersion = 3'005'000;
+  const auto version = rpc::find(metadata, kClientApiVersionKey);
+  return version && version_number(std::string(*version) + ".0") >= kFirstVersion;
 }
 
 // Whether this stream may be ended with kNoConnection. The client's own keep-alive stream requires a

@@ -223,6 +223,25 @@ class Diagnosis {
     });
   }
 
+  void check_shared_watches(const Survey::Proxy& proxy) {
+    const auto has = [&proxy](const char* name, const char* label, std::string_view value) {
+      return std::ranges::any_of(proxy.metrics.samples(name), [&](const auto& sample) {
+        return sample.label(label) == value && sample.value > 0;
+      });
+    };
+    if (!has("gatehouse_proxy_watchers", "source", "member")) return;
+    if (has("gatehouse_proxy_unshared_watches_total", "reason", "client")) {
+      note(
+          "proxy",
+          proxy.endpoint + " does not share the watches of clients that may not log in again",
+          "give the proxy a --user who may read their keys, or see docs/caching.md#authentication");
+    }
+    if (has("gatehouse_proxy_unshared_watches_total", "reason", "old")) {
+      note("proxy", proxy.endpoint + " does not share watches, because the members are too old",
+           "upgrade them to etcd 3.5.13 or later, or to 3.4.31");
+    }
+  }
+
   void check_proxies() {
     for (const Survey::Proxy& proxy : survey_.proxies) {
       const bool cut_off = is_proxy_without_members(proxy.endpoint);
@@ -239,6 +258,7 @@ class Diagnosis {
         note("proxy", proxy.endpoint + " does not serve " + mirror,
              "give the proxy a --user who may read the whole prefix, or remove it from --mirror");
       }
+      check_shared_watches(proxy);
       for (const std::string& file : proxy.problems.files) {
         problem("proxy", proxy.endpoint + ": " + file,
                 "see /debug/templates or the proxy's log for the step that fails");

@@ -126,7 +126,8 @@ EndpointProbe probe_endpoint(ClientOptions options, const std::string& endpoint)
         if (!probe.proxy) return;
         const Result<httpio::Response> ready = http_get(endpoint, tls, kVerboseReadinessPath);
         if (!ready.ok()) return;
-        probe.readiness = {endpoint, ready->status == 200, parse_proxy_problems(ready->body)};
+        probe.readiness = {endpoint, ready->status == 200, parse_proxy_problems(ready->body),
+                           probe.metrics};
       });
   // A call would repeat a handshake with a rejected certificate until its deadline.
   if (reached.wait_for(kHandshakeTime) == std::future_status::ready &&

@@ -53,6 +53,7 @@ struct Survey {
     std::string endpoint;
     bool ready = false;
     ProxyProblems problems;
+    MetricsPage metrics = {};
   };
 
   struct Reported {

@@ -9,6 +9,7 @@
 #include "etcd/access/credentials.h"
 #include "etcd/client/methods.h"
 #include "etcd/errors.h"
+#include "etcd/go_client.h"
 #include "etcd/history.h"
 #include "etcd/history_metadata.h"
 #include "etcd/stream_loss.h"
@@ -481,6 +482,11 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
   // and log in again; a stream through the proxy would keep the dead token for ever.
   if (accepted_connection_ && *accepted_connection_ != upstream_.last_connection() &&
       (progress_.gatehouse ? etcd::is_token_error(refusal) : etcd::is_auth_error(refusal))) {
+    return true;
+  }
+  // The token has expired since a watcher was accepted with it, so a new stream cannot loop.
+  if (accepted_connection_ && etcd::is_token_error(refusal) &&
+      etcd::resumes_with_new_token(client_.metadata())) {
     return true;
   }
   if (!upstream_.signs(client_.metadata())) return false;

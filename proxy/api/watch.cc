@@ -83,6 +83,8 @@ class WatchCall final : public rpc::ServerHandler,
   WatchGroup* group_for(const WatchCreate& request, int64_t next) override {
     Mirror* const mirror = service_.reader_.find({request.key, request.range_end});
     if (mirror == nullptr || !mirror->condition().watched()) return nullptr;
+    if (mirror->borrowed() && !sequencer_.resumes())
+      service_.reader_.metrics().unshared_by_client.add();
     return may_begin(*mirror, request, next) ? &service_.group_of(*mirror) : nullptr;
   }
   int64_t floor() const override {
@@ -201,7 +203,7 @@ class WatchCall final : public rpc::ServerHandler,
 
   bool fits(Mirror& mirror, const WatchCreate& request, int64_t start) {
     return service_.reader_.mirrors().takes_watcher(mirror, {request.key, request.range_end},
-                                                    request.filtered()) &&
+                                                    request.filtered(), sequencer_.resumes()) &&
            service_.group_of(mirror).reaches(start);
   }
   bool may_begin(Mirror& mirror, const WatchCreate& request, int64_t start) {

@@ -8,6 +8,15 @@
 #include "etcd/gateway/peer.h"
 
 namespace gatehouse::proxy::api {
+namespace {
+
+mirror::Demand::Use use_of(const WatchCreate& request, bool resumes) {
+  using enum mirror::Demand::Use;
+  if (request.filtered()) return kNone;  // a mirror would receive the events that the filter drops
+  return resumes ? kResumingWatch : kWatch;
+}
+
+}  // namespace
 
 WatchSequencer::WatchSequencer(Host& host, rpc::ServerCall& call, mirror::Reader& reader,
                                upstream::Upstream& upstream, UpstreamLimits limits)
@@ -208,18 +217,15 @@ std::optional<int64_t> WatchSequencer::on_member_created(const WatchCreate& requ
 }
 
 void WatchSequencer::on_member_accepted(const WatchCreate& request) {
-  using Use = mirror::Demand::Use;
   const mirror::KeyRange range{request.key, request.range_end};
-  // A mirror would receive the events that a filter drops.
-  reader_.mirrors().note_forwarded(request.filtered() ? Use::kNone : Use::kWatch, range, 0,
-                                   reader_.find(range), call_.metadata(),
-                                   reader_.executor().now_ms());
+  reader_.mirrors().note_forwarded(use_of(request, resumes_), range, 0, reader_.find(range),
+                                   call_.metadata(), reader_.executor().now_ms());
 }
 
 void WatchSequencer::on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) {
   if (!reader_.mirrors().options().automatic || request.filtered()) return;
-  reader_.mirrors().demand.note_events({request.key, request.range_end}, revision, bytes,
-                                       reader_.executor().now_ms());
+  reader_.mirrors().demand.note_events(use_of(request, resumes_), {request.key, request.range_end},
+                                       revision, bytes, reader_.executor().now_ms());
 }
 
 void WatchSequencer::remove(int64_t id, bool was_queued) {

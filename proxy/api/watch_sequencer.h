@@ -105,6 +105,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   bool has_mirrored() const { return mirrored_ > 0; }
   // Null unless a mirror feeds this watcher.
   mirror::Mirror* mirror_of(int64_t id) const;
+  bool resumes() const { return resumes_; }  // see mirror::Mirrors::resumes()
   bool is_fed_by(const mirror::Mirror& mirror) const;
   void describe(debug::Part& part) const;
 
@@ -230,6 +231,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   Host& host_;
   rpc::ServerCall& call_;
   mirror::Reader& reader_;
+  const bool resumes_ = reader_.mirrors().resumes(call_.metadata());
   client_memory::StandingHold stream_memory_;  // beyond that of any other request
   bool open_ = true;
   bool stopping_ = false;

@@ -34,7 +34,7 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
   const bool linearizable = is_linearizable(use);
   if (linearizable && bytes <= kWorthwhileBytes) return;
   if (!linearizable && only_linearizable_.load(std::memory_order_relaxed)) return;
-  const bool watched = use == Use::kWatch;
+  const bool watched = is_watch(use);
   if (watched) {
     loans.lend(metadata, range, now_ms);
   } else if (std::optional<Census::Evidence> found =
@@ -48,27 +48,29 @@ void Demand::note(Use use, const KeyRange& range, size_t bytes, const rpc::Metad
   if (!(watched ? watched_ : read_).repeats(range, now_ms, window_ms_)) return;
 
   Extent extent = extent_of(range);
-  if (!is_first_report(extent, watched)) return;
+  if (!is_first_report(extent, use)) return;
   loans.lend(metadata, range, now_ms);
   propose({.extent = std::move(extent),
            .watched = watched,
            .max_bytes = read_whole ? SIZE_MAX : kSmallBytes,
            .since_ms = now_ms,
-           .linearizable = linearizable});
+           .linearizable = linearizable,
+           .resumes = use == Use::kResumingWatch});
 }
 
-void Demand::note_events(const KeyRange& range, int64_t revision, size_t bytes, uint64_t now_ms) {
+void Demand::note_events(Use use, const KeyRange& range, int64_t revision, size_t bytes,
+                         uint64_t now_ms) {
   if (!is_extent(range)) return;
   if (std::optional<Census::Evidence> found = events_.count(range, bytes, now_ms, revision)) {
     found->extent = extent_of(range);  // watchers gain nothing from a wider one
-    propose(*std::move(found), Use::kWatch, now_ms);
+    propose(*std::move(found), use, now_ms);
   }
 }
 
 // Half, so that reading each key once is no evidence.
 void Demand::propose(Census::Evidence evidence, Use use, uint64_t now_ms) {
-  propose({std::move(evidence.extent), use == Use::kWatch, evidence.bytes / 2, evidence.count,
-           now_ms, is_linearizable(use)});
+  propose({std::move(evidence.extent), is_watch(use), evidence.bytes / 2, evidence.count, now_ms,
+           is_linearizable(use), use == Use::kResumingWatch});
 }
 
 void Demand::propose(Candidate candidate) {
@@ -83,9 +85,10 @@ void Demand::spend(const Candidate& candidate, const KeyRange& range) {
   if (candidate.busy_count > 0) (candidate.watched ? events_ : reads_).forget(range);
 }
 
-bool Demand::is_first_report(const Extent& extent, bool watched) {
+bool Demand::is_first_report(const Extent& extent, Use use) {
   const MutexLock lock(mutex_);
-  return reported_.size() < kMaxCandidates * (watched ? 2 : 1) && reported_.insert(extent).second;
+  return reported_.size() < kMaxCandidates * (is_watch(use) ? 2 : 1) &&
+         reported_.emplace(extent, use == Use::kResumingWatch).second;
 }
 
 std::optional<Forwarded> Demand::obstacle(const KeyRange& range) const {

@@ -15,6 +15,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "common/base/mutex.h"
@@ -41,7 +42,9 @@ class Demand {
     kPartialRead,       // with a limit, or without the values
     kRead,
     kWatch,
+    kResumingWatch,  // see Mirrors::resumes()
   };
+  static bool is_watch(Use use) { return use == Use::kWatch || use == Use::kResumingWatch; }
   struct Candidate {
     Extent extent;
     bool watched = false;
@@ -49,6 +52,7 @@ class Demand {
     double busy_count = 0;        // from the census; 0 for a repetition
     uint64_t since_ms = 0;
     bool linearizable = false;  // the use that has caused it, which needs no progress notifications
+    bool resumes = false;       // that use is kResumingWatch
   };
   struct Obstacles {
     std::map<std::string, Forwarded, std::less<>> by_prefix;  // of a key or directory
@@ -62,7 +66,7 @@ class Demand {
   void note(Use use, const KeyRange& range, size_t bytes, const rpc::Metadata& metadata,
             uint64_t now_ms);
   // A member has sent `bytes` of events up to `revision` to a watcher of `range`.
-  void note_events(const KeyRange& range, int64_t revision, size_t bytes, uint64_t now_ms);
+  void note_events(Use use, const KeyRange& range, int64_t revision, size_t bytes, uint64_t now_ms);
   // What keeps a mirror from being made for the range, if anything.
   std::optional<Forwarded> obstacle(const KeyRange& range) const;
 
@@ -80,7 +84,7 @@ class Demand {
   void count_only_linearizable(bool only) { only_linearizable_.store(only); }
 
  private:
-  bool is_first_report(const Extent& extent, bool watched);
+  bool is_first_report(const Extent& extent, Use use);
   void propose(Candidate candidate);
   void propose(Census::Evidence evidence, Use use, uint64_t now_ms);
 
@@ -92,7 +96,8 @@ class Demand {
   uint64_t periods_ = 0;  // the keeper's
   std::atomic<bool> only_linearizable_{false};
   mutable Mutex mutex_;
-  std::set<Extent> reported_ GUARDED_BY(mutex_);
+  // With Candidate::resumes, which may get a mirror that was denied to other watchers.
+  std::set<std::pair<Extent, bool>> reported_ GUARDED_BY(mutex_);
   std::vector<Candidate> candidates_ GUARDED_BY(mutex_);
   Obstacles obstacles_ GUARDED_BY(mutex_);
 };

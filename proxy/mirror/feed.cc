@@ -179,7 +179,7 @@ void Feed::on_list_failed(const Status& why) {
   const bool replaceable = listing_->caller().refused != nullptr;
   listing_.reset();
   if (is_denial(error) && mirror_.automatic()) {
-    const bool borrows = mirrors_.may_borrow(mirror_.origin());
+    const bool borrows = may_borrow(mirror_.origin());
     if (borrows && replaceable) return list();  // with the next credentials
     if (!borrows || !etcd::is_token_error(error.message())) set(Audience::kDenied);
     return stop();
@@ -331,7 +331,7 @@ void Feed::watch_as(const Caller& caller) {
   if (resumes_unproven()) request.max_connection = upstream_.last_connection();
   watch_connection_ = request.max_connection;
   if (mirror_.automatic()) {
-    const bool watched_prefix = mirror_.origin() == Origin::kWatchers && !mirror_.extent().one_key;
+    const bool watched_prefix = mirror_.made_for_watchers() && !mirror_.extent().one_key;
     request.sharing =
         watched_prefix ? FeedStreams::Sharing::kWatchedPrefixes : FeedStreams::Sharing::kOthers;
     request.on_backlog = [this](bool backlog) {

@@ -26,7 +26,8 @@ constexpr std::string_view kNoRoom = name_of(Forwarded::kRoom);
 constexpr std::string_view kOld = name_of(Forwarded::kOld);
 
 Origin origin_of(const Demand::Candidate& candidate) {
-  return candidate.watched ? Origin::kWatchers : Origin::kReads;
+  if (!candidate.watched) return Origin::kReads;
+  return candidate.resumes ? Origin::kResumingWatchers : Origin::kWatchers;
 }
 
 bool is_loading(const Mirror& mirror) { return mirror.automatic() && mirror.store.revision() == 0; }
@@ -136,7 +137,7 @@ std::string_view Keeper::reason_to_drop(const Kept& kept) const {
   if (observed && unused_ms >= mirrors_.options().idle_ms) return "idle";
   // Watchers take a moment to move to a new mirror.
   const bool watched =
-      mirror.watchers() > 0 || (mirror.origin() == Origin::kWatchers && unused_ms < 2 * kLookMs);
+      mirror.watchers() > 0 || (mirror.made_for_watchers() && unused_ms < 2 * kLookMs);
   const auto max_debt = static_cast<int64_t>(watched ? kMaxUndeliveredBytes : kSmallBytes);
   return kept.balance() < -max_debt && !has_bound_watchers(mirror) ? kHot : std::string_view();
 }
@@ -230,7 +231,7 @@ bool Keeper::rests(const Demand::Candidate& candidate) const {
     if (one.reason == Forwarded::kLarge) return candidate.max_bytes <= one.max_list_bytes;
     if (one.reason == Forwarded::kRoom) return one.busy || candidate.busy_count == 0;
     // One client's narrow permission must not deprive another of a mirror.
-    return one.reason != Forwarded::kDenied || !mirrors_.may_borrow(origin_of(candidate)) ||
+    return one.reason != Forwarded::kDenied || !may_borrow(origin_of(candidate)) ||
            !mirrors_.demand.loans.covering(Mirror(candidate.extent).range(), executor_.now_ms());
   });
 }
@@ -274,6 +275,8 @@ void Keeper::drop(size_t at, std::string_view reason) {
             {"one-key", mirror->extent().one_key}, {"reason", reason});
   const uint64_t until_ms = executor_.now_ms() + kRestMs;
   if (reason == kOld) old_until_ms_ = until_ms;
+  if (reason == kOld && mirror->made_for_watchers()) metrics_.unshared_by_release.add();
+  if (reason == kDenied && !may_borrow(mirror->origin())) metrics_.unshared_by_client.add();
   for (const Forwarded lasting : {Forwarded::kLarge, Forwarded::kHot, Forwarded::kDenied,
                                   Forwarded::kRoom, Forwarded::kOld}) {
     if (name_of(lasting) != reason || (lasting == Forwarded::kOld && !for_linearizable)) continue;

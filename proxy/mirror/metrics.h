@@ -72,6 +72,13 @@ struct Metrics {
             "proxy nor the client may read all of it), credentials (those that fed it no longer "
             "apply), history (its watch cannot resume), old (the members' release).",
             {"reason"})),
+        unshared(registry.counter_family(
+            "gatehouse_proxy_unshared_watches_total",
+            "Times that watchers of one range could not share a watch, by reason: client (its "
+            "library is not known to log in again), old (the members' release).",
+            {"reason"})),
+        unshared_by_client(unshared.with({"client"})),
+        unshared_by_release(unshared.with({"old"})),
         copies_failed(registry.counter("gatehouse_proxy_mirror_copies_failed_total",
                                        "Mirrors that could not be written to --mirror-dir, or read "
                                        "from there.")),
@@ -116,7 +123,8 @@ struct Metrics {
   metrics::UpDownCounter mirror_watchers, member_watchers;
   metrics::Counter slow_left;
   metrics::UpDownCounter upstream_watches;
-  metrics::Family<metrics::Counter> made, dropped;
+  metrics::Family<metrics::Counter> made, dropped, unshared;
+  metrics::Counter unshared_by_client, unshared_by_release;
   metrics::Counter copies_failed;
   metrics::Counter keepalives_in, keepalives_out;
   metrics::Histogram probe_seconds;

@@ -6,11 +6,13 @@
 #include "common/base/check.h"
 #include "common/base/prefix.h"
 #include "common/base/raise.h"
+#include "etcd/go_client.h"
 
 namespace gatehouse::mirror {
 
 std::string_view origin_name(Origin origin) {
-  static constexpr std::array<std::string_view, 3> kNames{"configured", "reads", "watchers"};
+  static constexpr std::array<std::string_view, 4> kNames{"configured", "reads", "watchers",
+                                                          "watchers"};
   return kNames[static_cast<size_t>(origin)];
 }
 
@@ -257,7 +259,8 @@ void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t byte
       found->retire(Retired::kCredentials);
       demand.keeper.ring();
     } else if (found->serving(/*authenticated=*/true) &&
-               (use != Demand::Use::kWatch || takes_watcher(*found, range, /*filtered=*/false))) {
+               (!Demand::is_watch(use) || takes_watcher(*found, range, /*filtered=*/false,
+                                                        use == Demand::Use::kResumingWatch))) {
       return demand.loans.lend(metadata, range, now_ms);
     }
   } else if (found != nullptr && !found->unusable()) {
@@ -266,9 +269,14 @@ void Mirrors::note_forwarded(Demand::Use use, const KeyRange& range, size_t byte
   demand.note(use, range, bytes, metadata, now_ms);
 }
 
-bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const {
+bool Mirrors::resumes(const rpc::Metadata& metadata) const {
+  return options_.borrow_for_watches || etcd::resumes_with_new_token(metadata);
+}
+
+bool Mirrors::takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered,
+                            bool resumes) const {
   if (mirror.condition().supply == Supply::kRefused) return false;
-  if (mirror.borrowed() && !may_borrow(Origin::kWatchers)) return false;
+  if (mirror.borrowed() && !resumes) return false;
   return !mirror.automatic() || (!filtered && watched.covers(mirror.range()));
 }
 

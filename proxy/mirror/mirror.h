@@ -31,8 +31,11 @@
 namespace gatehouse::mirror {
 
 // Why there is a mirror: the configuration names it, or the range was read or watched much.
-enum class Origin : uint8_t { kConfigured, kReads, kWatchers };
+// See Mirrors::resumes() for the two kinds of watchers.
+enum class Origin : uint8_t { kConfigured, kReads, kWatchers, kResumingWatchers };
 std::string_view origin_name(Origin origin);  // "configured", "reads", "watchers"
+// Whether clients' credentials may feed a mirror for this purpose.
+constexpr bool may_borrow(Origin purpose) { return purpose != Origin::kWatchers; }
 
 // Why an automatic mirror has to make way for a new one.
 enum class Retired : uint8_t { kNo, kCredentials, kHistory };
@@ -67,6 +70,7 @@ class Mirror {
   bool whole() const { return extent_.prefix.empty(); }
   Origin origin() const { return origin_; }
   bool automatic() const { return origin_ != Origin::kConfigured; }
+  bool made_for_watchers() const { return automatic() && origin_ != Origin::kReads; }
 
   // An automatic mirror that the members have denied to the proxy itself. From then on it is fed
   // with clients' credentials (loans.h), and never serves an anonymous client.
@@ -334,9 +338,7 @@ struct MirrorsOptions {
   uint64_t max_stale_ms = 0;  // 0: however old
   bool automatic = false;     // whether repeated requests create others
   uint64_t idle_ms = 300'000;  // how long such a one is kept when nobody uses it
-  // Borrowed mirrors take watchers too. One that has to leave after its token has expired loses its
-  // stream, which it would have kept at a member.
-  bool borrow_for_watches = false;
+  bool borrow_for_watches = false;  // all clients resume; see Mirrors::resumes()
   // One of `prefixes`, or "". The proxy reads this *internal* mirror itself, and cannot fall back on
   // the members. So other mirrors yield their room to it, and it keeps old keys while it lists.
   std::string internal_prefix;
@@ -366,13 +368,13 @@ class Mirrors {
   // of its range, or null.
   void note_forwarded(Demand::Use use, const KeyRange& range, size_t bytes, Mirror* found,
                       const rpc::Metadata& metadata, uint64_t now_ms);
-  // Whether clients' credentials may feed a mirror for this purpose.
-  bool may_borrow(Origin purpose) const {
-    return purpose != Origin::kWatchers || options_.borrow_for_watches;
-  }
+  // Whether this client logs in again and resumes its watches. Only those may join a borrowed
+  // mirror: a watcher that has to leave after its token has expired loses its stream.
+  bool resumes(const rpc::Metadata& metadata) const;
   // Whether a watcher of `watched`, which is within the mirror's range, may join it. An automatic
   // mirror takes only those that want all its events, so that none waits for those of its siblings.
-  bool takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered) const;
+  bool takes_watcher(const Mirror& mirror, const KeyRange& watched, bool filtered,
+                     bool resumes) const;
   // Who can list and watch the mirror's range now, and who can at least read some key. There is
   // always one, unless the mirror is borrowed.
   std::optional<Caller> lister(const Mirror& mirror, uint64_t now_ms) const;

@@ -334,8 +334,8 @@ OptionList mirrors() {
        "also mirror repeatedly read or watched keys, if necessary with their readers' credentials, "
        "using up to a quarter of --mirror-max-bytes"},
       {"mirror-borrow-for-watches", Type::kBool, "false", group,
-       "coalesce watches of keys that --user may not read, with a client's credentials; clients "
-       "must log in and resume if a watch ends with Unavailable"},
+       "coalesce all clients' watches of keys that --user may not read, not only those of etcd's "
+       "Go client; clients must log in and resume if a watch ends with Unavailable"},
       {.name = "mirror-idle-timeout",
        .type = Type::kDuration,
        .default_text = "5m",

@@ -2,7 +2,8 @@
 
 A driver reads one JSON request per line, {"id", "op", "endpoint", arguments...}, and runs them concurrently, with one client
 per endpoint. A request ends with the line {"id", "result"} or {"id", "error"}. Streams first send {"id", "started"} and any
-number of {"id", "event"}. Drivers set no deadlines, which would turn a hang into an error.
+number of {"id", "event"}. Drivers set no deadlines, which would turn a hang into an error. With the endpoint
+USER:PASSWORD@HOST:PORT, the client logs in.
 
     op      arguments               result
     list    prefix, [limit]         ANSWER

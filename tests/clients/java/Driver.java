@@ -121,13 +121,22 @@ public final class Driver {
     return true;
   }
 
+  private static Client connect(String endpoint) {
+    var parts = endpoint.split("@");
+    var builder = Client.builder().endpoints("http://" + parts[parts.length - 1]).maxInboundMessageSize(Integer.MAX_VALUE);
+    if (parts.length > 1) {
+      var login = parts[0].split(":");
+      builder.user(bytes(login[0])).password(bytes(login[1]));
+    }
+    return builder.build();
+  }
+
   public static void main(String[] arguments) {
     var clients = new HashMap<String, Client>();
     var threads = Executors.newCachedThreadPool();
     new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> {
       var request = JSON.fromJson(line, Request.class);
-      var client = clients.computeIfAbsent(request.endpoint,
-          endpoint -> Client.builder().endpoints("http://" + endpoint).maxInboundMessageSize(Integer.MAX_VALUE).build());
+      var client = clients.computeIfAbsent(request.endpoint, Driver::connect);
       if (request.op.equals("close")) clients.remove(request.endpoint);
       threads.execute(() -> {
         try {

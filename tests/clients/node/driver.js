@@ -18,8 +18,10 @@ const answer = (response, ...lists) => ({ revision: Number(response.header.revis
 function connect(endpoint) {
   // The default policies repeat writes that may have been applied, and report the result of the repetition.
   const once = { execute: async call => call() };
+  const { username, password } = new URL(`http://${endpoint}`);
   const client = new Etcd3({
-    hosts: endpoint,
+    hosts: endpoint.split('@').at(-1),
+    auth: username ? { username, password } : undefined,
     faultHandling: { global: once, host: () => once },
     grpcOptions: { 'grpc.max_receive_message_length': -1, 'grpc.use_local_subchannel_pool': 1 },
   });

@@ -1,8 +1,10 @@
 """The driver for Python's grpcio with generated stubs. ../drivers.py describes the protocol.
 
-grpcio knows nothing of etcd, so this resumes watches and keep-alives as an application would.
+grpcio knows nothing of etcd, so this resumes watches and keep-alives as an application would. Like python-etcd3, it logs in
+only once. Only its watches carry the token.
 """
 
+import functools
 import json
 import queue
 import sys
@@ -49,7 +51,13 @@ def resuming(method, first_request):
 class Client:
     def __init__(self, endpoint):
         options = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1)]
-        self.channel = grpc.insecure_channel(endpoint, options)
+        login, _, address = endpoint.rpartition("@")
+        self.channel = grpc.insecure_channel(address, options)
+        self.metadata = []
+        if login:
+            name, password = login.split(":")
+            response = rpc_pb2_grpc.AuthStub(self.channel).Authenticate(rpc_pb2.AuthenticateRequest(name=name, password=password))
+            self.metadata.append(("token", response.token))
         self.kv = rpc_pb2_grpc.KVStub(self.channel)
         self.locks = v3lock_pb2_grpc.LockStub(self.channel)
         self.lock_keys = {}
@@ -70,7 +78,7 @@ class Client:
 
     def watch(self, send, prefix):
         create = rpc_pb2.WatchCreateRequest(**span(prefix), prev_kv=True)
-        method = rpc_pb2_grpc.WatchStub(self.channel).Watch
+        method = functools.partial(rpc_pb2_grpc.WatchStub(self.channel).Watch, metadata=self.metadata)
         for response, _ in resuming(method, lambda: rpc_pb2.WatchRequest(create_request=create)):
             if response.canceled:
                 raise ValueError(f"the watch was canceled: {response}")

@@ -171,6 +171,15 @@ func execute(c *clientv3.Client, r request) (any, error) {
 	return nil, r.unknown()
 }
 
+func newClient(endpoint string) (*clientv3.Client, error) {
+	login, address, found := strings.Cut(endpoint, "@")
+	if !found {
+		return clientv3.NewFromURL(endpoint)
+	}
+	user, password, _ := strings.Cut(login, ":")
+	return clientv3.New(clientv3.Config{Endpoints: []string{address}, Username: user, Password: password})
+}
+
 func main() {
 	controls := map[string]func(request) (any, error){"link": controlLink, "workload": controlWorkload,
 		"neighbor": controlNeighbor, "bystanders": controlBystanders}
@@ -184,7 +193,7 @@ func main() {
 			continue
 		}
 		if err == nil && clients[r.Endpoint] == nil {
-			clients[r.Endpoint], err = clientv3.NewFromURL(r.Endpoint)
+			clients[r.Endpoint], err = newClient(r.Endpoint)
 		}
 		if err != nil {
 			panic(err)
