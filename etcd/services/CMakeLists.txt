@@ -1,5 +1,5 @@
 # DNS parses records for every query.
-gatehouse_library(etcd_live_record SOURCES live_record.cc DEPS common_base common_codec)
+gatehouse_library(etcd_live_record SOURCES live_record.cc DEPS common_base common_codec PRIVATE_DEPS common_net)
 gatehouse_library(etcd_services COLD
   SOURCES filter.cc listing.cc lost_record.cc records.cc
   DEPS common_base proto_etcd

@@ -1,8 +1,11 @@
 #include "etcd/services/live_record.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "common/base/ascii.h"
+#include "common/base/trim.h"
+#include "common/net/address.h"
 
 namespace gatehouse::etcd {
 namespace {
@@ -68,6 +71,14 @@ Status read_record_field(std::string_view name, const JsonValue& value, LiveReco
   return Status();
 }
 
+bool read_host_and_port(std::string_view text, LiveRecord& record) {
+  const Result<net::Address> address = net::parse_address(trim(text, " \r\n"));
+  if (!address.ok() || address->host.empty()) return false;
+  record.host = address->host;
+  record.port = address->port;
+  return true;
+}
+
 }  // namespace
 
 std::map<std::string, std::string> read_meta(const JsonValue& object) {
@@ -85,23 +96,25 @@ Status read_live_record(std::string_view value, LiveRecord& record) {
   }
   Status invalid;
   int usual_fields = 0;
-  bool has_addr = false;
+  std::optional<std::string> addr;
   Status parsed =
       JsonValue::visit_object(value, [&](std::string_view name, const JsonValue& field) {
         if (field.is_null()) return;
         if (name == "priority" || name == "weight" || name == "ttl") ++usual_fields;
-        if (name == "Addr") has_addr = true;
+        if (name == "Addr") addr = field.text();
         const Status status = read_record_field(ascii::lower(name), field, record);
         if (invalid.ok() && !status.ok()) invalid = status;
       });
-  record.in_proxys_form = usual_fields == 3 && has_addr == (record.port != 0);
+  record.in_proxys_form = usual_fields == 3 && addr.has_value() == (record.port != 0);
   if (record.tags.size() > LiveRecord::kMaxTags) {
     parsed = invalid_argument("the record has more than " + std::to_string(LiveRecord::kMaxTags) +
                               " tags");
   }
   if (!parsed.ok()) {
     record = {};
-    return parsed;
+    if (!read_host_and_port(value, record)) return parsed;
+  } else if (addr && record.host.empty() && !read_host_and_port(*addr, record)) {
+    return invalid_argument("Addr must be host:port");
   }
   if (fits_dns(record.host) && !is_socket_path(record.host)) return invalid;
   return invalid_argument("host is neither an IP address nor a name");

@@ -5,7 +5,10 @@
 //    "mail":false,"targetstrip":0,"tags":["eu"],"meta":{"version":"2.1"},"keep":600}
 //
 // Any field may be missing or null. As in Go, names are case-insensitive, unknown fields are
-// ignored, and zero means the default. A number may be quoted, as in CoreDNS's examples. Pure.
+// ignored, and zero means the default. A number may be quoted, as in CoreDNS's examples.
+//
+// Without "host", the address may be in "Addr", as etcd's naming/endpoints package writes it. The
+// whole value may also be host:port, as go-zero writes it. Pure.
 #pragma once
 
 #include <cstddef>
@@ -43,8 +46,8 @@ struct LiveRecord {
   bool in_proxys_form = false;
 };
 
-// If a field is invalid, the error names it and `record` has the other fields. If the value is not a
-// JSON object or exceeds a limit, `record` has none.
+// If a field is invalid, the error names it and `record` has the other fields. If the value has none
+// of these forms or exceeds a limit, `record` has no fields.
 Status read_live_record(std::string_view value, LiveRecord& record);
 
 // The members of a "meta" object that are strings.

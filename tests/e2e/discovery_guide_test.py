@@ -12,6 +12,7 @@ from tests.e2e import support
 from tests.guest import manual
 from tests.lib import certificates, cluster
 from tests.lib.cluster import GATEHOUSECTL, EtcdCluster, wait_for
+from tests.lib.go_cases import needs_go
 
 PAGE = "discovery.md"
 HOSTS = [f"127.0.0.{number}" for number in (11, 12, 13)]
@@ -60,11 +61,32 @@ class Guide(support.Case):
         for port in self.dns_ports.values():
             wait_for(lambda port=port: sorted(self.shell(dig.replace("1053", str(port))).split()) == expected, f"DNS to return {expected}")
 
-    def test_three_hosts_find_each_other_and_one_is_drained_from_another(self):
+    def create_user(self):
         root = {"ETCDCTL_ENDPOINTS": self.etcd[0].client_url, "ETCDCTL_CACERT": str(self.tls.ca), "ETCDCTL_CERT": str(self.tls.cert),
                 "ETCDCTL_KEY": str(self.tls.key), "ETCDCTL_COMMAND_TIMEOUT": "30s", "ETCDCTL_DIAL_TIMEOUT": "30s"}
         self.shell("etcdctl user add root:pw; etcdctl auth enable", **root)
         self.shell(*manual.blocks(PAGE, "1. Create the proxies' user"), ETCDCTL_USER="root:pw", **root)
+
+    @needs_go
+    def test_an_application_registers_itself(self):
+        heading, program = "Applications that register themselves", cluster.ROOT / "tests/clients/go/register.go"
+        self.assertIn(re.search(r"(?s)```go\n(.*?)```", manual.section(PAGE, heading))[1], program.read_text())
+        built = subprocess.run([cluster.ROOT / "tests/clients/build_go"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        self.create_user()
+        proxy, user = self.start_proxy(HOSTS[0]), "discovery:DISCOVERY-PASSWORD"
+        application = self.enterContext(subprocess.Popen([f"{built}/go-client", "--register", proxy.endpoint, *user.split(":"), "10.1.0.5:80"],
+                                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self.assertEqual(application.stdout.readline(), "registered\n")
+        cluster.ctl(proxy.endpoint, f"--user={user}", "put", "/skydns/local/cluster/orders/7587869", "10.1.0.6:81")  # as go-zero does
+        dig = manual.command(PAGE, heading, "dig").strip().replace("1053", str(self.dns_ports[HOSTS[0]]))
+        wait_for(lambda: sorted(self.shell(dig).split()) == ["10.1.0.5", "10.1.0.6"], "both instances in DNS")
+        for _, _, port, target in map(str.split, self.shell(f"{dig} SRV").splitlines()):
+            self.assertEqual(self.shell(dig.replace("orders.cluster.local", f"'{target}'")).strip(), {"80": "10.1.0.5", "81": "10.1.0.6"}[port])
+        listed = self.shell(f"gatehousectl --user {user} service list --cluster --proxy {proxy.endpoint}")
+        self.assertRegex(listed, r"(?s)orders.*10\.1\.0\.5:80.*orders.*10\.1\.0\.6:81")
+
+    def test_three_hosts_find_each_other_and_one_is_drained_from_another(self):
+        self.create_user()
         first, *_ = [self.start_proxy(host) for host in HOSTS]
         self.assert_resolves(HOSTS)
 

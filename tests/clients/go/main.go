@@ -4,6 +4,7 @@
 //	go-client HOST:PORT
 //	go-client HOST:PORT TARGET    prints the addresses that etcd's gRPC naming finds for the target, and does no more
 //	go-client --put-and-get HOST:PORT,...    see outage.go
+//	go-client --register HOST:PORT USER PASSWORD ADDRESS    see register.go
 package main
 
 import (
@@ -261,6 +262,10 @@ func (s session) printEndpoints(target string) {
 func main() {
 	if os.Args[1] == "--put-and-get" {
 		putAndGet(os.Args[2])
+		return
+	}
+	if os.Args[1] == "--register" {
+		stayRegistered(os.Args[2], os.Args[3], os.Args[4], os.Args[5])
 		return
 	}
 	endpoint := os.Args[1]

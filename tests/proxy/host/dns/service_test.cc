@@ -50,6 +50,20 @@ TEST(Service, IsJsonInUtf8) {
   EXPECT_FALSE(parse_service("\xef\xbb\xbf{\"port\":7}").ok());
 }
 
+TEST(Service, ReadsTheRecordsOfFrameworks) {
+  for (const char* value : {R"({"Op":0,"Addr":"10.0.0.5:80","Metadata":null})", "10.0.0.5:80",
+                            "10.0.0.5:80\n", R"({"host":"10.0.0.5","port":80,"Addr":"other:1"})"}) {
+    const Result<Service> service = parse_service(value);
+    ASSERT_TRUE(service.ok()) << value;
+    EXPECT_EQ(service->host, "10.0.0.5");
+    EXPECT_EQ(service->port, 80);
+  }
+  EXPECT_EQ(parse_service("[fd00::1]:80")->address.size(), 16U);
+  for (const char* value : {R"({"Addr":"unix:/run/x"})", ":80", "a..b:80", "some text:80"}) {
+    EXPECT_FALSE(parse_service(value).ok()) << value;
+  }
+}
+
 TEST(Service, ErrorsNameTheField) {
   const struct {
     const char* json;
