@@ -54,6 +54,10 @@ ApiOperation rpc_operation(const transcode::Route& route, OpenApiSchemas& schema
   if (route.path.starts_with("/kv/") && request.FindFieldByName("range_end") != nullptr) {
     operation.parameters.push_back(kPrefixParameter);
   }
+  if (&request == etcdserverpb::RangeRequest::descriptor()) {
+    operation.parameters.push_back(
+        {"after", "string", "Begin after this key: the last of the previous page, not in base64."});
+  }
   operation.body = json_content(schemas.message(request));
   if (route.streaming == transcode::Streaming::kUnary) {
     operation.responses = {{"200", "Success.", json_content(schemas.message(response))},
@@ -162,7 +166,7 @@ void add_report_operations(ApiPaths& paths, OpenApiSchemas& schemas) {
   add("/usage/top", "Top", "Lists the busiest clients, users and prefixes. Requires the root role.",
       {kLimit,
        {"window", "integer", "The period to report, in seconds."},
-       {"sort", "string", "One of requests, bytes and watches."}});
+       {"sort", "string", "One of requests, bytes, written, leases and watches."}});
   add("/usage/du", "DiskUsage", "Measures the space used by each prefix. Requires the root role.",
       {kLimit,
        {"prefix", "string", "Only keys with this prefix."},

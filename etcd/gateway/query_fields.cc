@@ -85,6 +85,18 @@ bool has_field(std::string_view message, uint32_t number) {
   return false;
 }
 
+Status start_after(const std::string& last, etcdserverpb::RangeRequest& request) {
+  using etcdserverpb::RangeRequest;
+  if (request.range_end().empty()) {
+    return invalid_argument("after needs prefix, from_key or range_end");
+  }
+  if (request.sort_target() != RangeRequest::KEY || request.sort_order() == RangeRequest::DESCEND) {
+    return invalid_argument("after needs the keys in ascending order; remove the sorting");
+  }
+  if (last >= request.key()) request.set_key(last + '\0');
+  return Status();
+}
+
 }  // namespace
 
 QueryFields QueryFields::parse(const transcode::Route& route, std::string_view query,
@@ -110,7 +122,8 @@ Status QueryFields::read(std::string_view query) {
     const std::string_view rest =
         query.substr(static_cast<size_t>(given.data() - query.data()) + given.size());
     GATEHOUSE_RETURN_IF_ERROR(add(given, value, value.empty() && rest.starts_with('=')));
-    if (first_field_.empty() && (!encoded_.empty() || prefix_ || from_key_)) first_field_ = given;
+    if (first_field_.empty() && (!encoded_.empty() || prefix_ || from_key_ || after_))
+      first_field_ = given;
   }
   return prefix_ && from_key_ ? invalid_argument("prefix and from_key exclude each other")
                               : Status();
@@ -118,6 +131,10 @@ Status QueryFields::read(std::string_view query) {
 
 Status QueryFields::add(std::string_view given, const std::string& value, bool empty_assignment) {
   const std::string name = normalized_name(given);
+  if (name == "after" && type_ == &etcdserverpb::RangeRequest::default_instance()) {
+    after_ = value;
+    return Status();
+  }
   const FieldDescriptor* const field = find_scalar(type_, name);
   if (field == nullptr && name != "prefix" && name != "fromkey") {
     const bool put_with_ttl =
@@ -199,6 +216,10 @@ Status QueryFields::merge(std::string& message) const {
     if (key.empty() && type_ != &etcdserverpb::DeleteRangeRequest::default_instance()) {
       reflection.SetString(merged.get(), key_field, unbounded);
     }
+  }
+  if (after_) {
+    GATEHOUSE_RETURN_IF_ERROR(
+        start_after(*after_, static_cast<etcdserverpb::RangeRequest&>(*merged)));
   }
   message = rpc::serialize_message(*merged);
   return Status();

@@ -3,7 +3,8 @@
 //   POST /v3/kv/range?key=/jobs/&prefix&keys_only&limit=10
 //
 // Any scalar field can be a parameter; for a watch, those of create_request. Keys and values are
-// percent-encoded, not base64. `prefix` and `from_key` set range_end.
+// percent-encoded, not base64. `prefix` and `from_key` set range_end. `after` makes a read begin
+// after that key, for the next page.
 //
 // Every part of the URL takes effect, or the request is refused: for a parameter that is unknown,
 // repeated, invalid or also in the body, and for an HTTP precondition.
@@ -14,6 +15,7 @@
 // Immutable; any thread.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -53,6 +55,7 @@ class QueryFields {
   bool has_encoding_ = false;
   bool prefix_ = false;
   bool from_key_ = false;
+  std::optional<std::string> after_;
 };
 
 }  // namespace gatehouse::gateway

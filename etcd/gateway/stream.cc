@@ -2,13 +2,16 @@
 #include <utility>
 
 #include "common/base/client_memory.h"
+#include "common/rpc/typed.h"
 #include "common/web/answer.h"
 #include "etcd/client/methods.h"
+#include "etcd/errors.h"
 #include "etcd/gateway/exchange.h"
 #include "etcd/gateway/line_collector.h"
 #include "etcd/gateway/result_lines.h"
 #include "etcd/transcode/envelope.h"
 #include "etcd/transcode/json_splitter.h"
+#include "proto/rpc.pb.h"
 
 namespace gatehouse::gateway {
 
@@ -17,6 +20,12 @@ namespace {
 using transcode::Streaming;
 
 bool is_watch(const transcode::Route& route) { return route.grpc_path == client::kWatch.path; }
+
+bool reports_dead_lease(const transcode::Route& route, std::string_view response) {
+  etcdserverpb::LeaseKeepAliveResponse renewal;
+  return route.response == &etcdserverpb::LeaseKeepAliveResponse::default_instance() &&
+         rpc::parse_message(response, renewal).ok() && renewal.ttl() <= 0;
+}
 
 class Stream final : public http::StreamHandler {
  public:
@@ -111,6 +120,11 @@ class Stream final : public http::StreamHandler {
 
   void on_part(std::string_view bytes, size_t remaining) {
     const bool whole = !lines_.within_line() && remaining == 0;
+    // etcd's gateway answers 200, which "curl -f" takes for a renewal. Its clients rely on that.
+    if (!head_sent_ && context_.query.surplus() == transcode::Surplus::kRefuse &&
+        reports_dead_lease(context_.info.route, bytes)) {
+      return fail(etcd::errors::kLeaseNotFound.status());
+    }
     if (!lines_.within_line() && !whole && context_.chunked &&
         ResultLines::fits_in_memory(bytes.size() + remaining)) {
       collector_ = std::make_unique<LineCollector>();
