@@ -5,6 +5,7 @@
 #include "ctl/offline/backup_keys.h"
 #include "ctl/offline/backup_reader.h"
 #include "etcd/key_range.h"
+#include "member/apply/request.h"
 #include "member/backup/clock.h"
 #include "member/backup/reader/selection.h"
 
@@ -14,6 +15,7 @@ namespace {
 // Passes the changes that `record`, the latest one in the view, made to `keys`.
 Status list_record_changes(const mvcc::View& view, const backup::Record& record,
                            const etcd::KeyRange& keys, const TakeChange& take) {
+  const std::optional<apply::Request> request = apply::parse_request(record.request.view());
   const auto list_row = [&](const mvcc::View::Row& row) {
     mvccpb::Event event;
     GATEHOUSE_RETURN_IF_ERROR(parse_stored_pair(row.record, *event.mutable_kv()));
@@ -25,7 +27,7 @@ Status list_record_changes(const mvcc::View& view, const backup::Record& record,
     if (!before.empty())
       GATEHOUSE_RETURN_IF_ERROR(
           parse_stored_pair(view.record(before[0]), *event.mutable_prev_kv()));
-    return take({event, record.time_ms, record.earliest_ms != 0});
+    return take({event, record.time_ms, record.earliest_ms != 0, request ? request->username : ""});
   };
   Status status;
   const bool intact = view.history(record.revision, record.revision, [&](const auto& row) {

@@ -30,7 +30,8 @@ void print_change(Output& out, const KeyChange& change) {
     line += (change.recorded_late ? "<=" : "") + format_backup_time(change.time_ms) + "  ";
   line += kOperationNames[change.operation()];
   line += "  " + (out.hex ? hex_escapes(after.key()) : go_quote(after.key())) + ": " + diff[0];
-  out.line(line + describe_leases((update ? before : shown).lease(), shown.lease()));
+  line += describe_leases((update ? before : shown).lease(), shown.lease());
+  out.line(change.user.empty() ? line : line + "  by " + go_quote(change.user));
   for (size_t i = 1; i < diff.size(); ++i) out.line("    " + diff[i]);
 }
 
@@ -39,6 +40,7 @@ void print_change_json(Output& out, const KeyChange& change) {
   json.begin_object().field("revision", change.revision());
   if (change.time_ms != 0) json.field("time", format_backup_time(change.time_ms));
   if (change.recorded_late) json.field("recorded_late", true);
+  if (!change.user.empty()) write_bytes_field(json, "user", change.user);
   json.field("operation", kOperationNames[change.operation()]);
   write_bytes_field(json, "key", change.event.kv().key());
   const auto write_state = [&json](const std::string& prefix, const mvccpb::KeyValue& pair) {
@@ -165,6 +167,14 @@ void print_last_undo(Invocation& in, const ChangeSummary& summary) {
   in.out.line("To undo more, lower --to-revision. To find a bulk change, use changes --summary.");
 }
 
+// An accident is usually the last thing that happened, and changes are undone in this order.
+std::vector<Undo> latest_first(std::vector<Undo> undos) {
+  std::ranges::stable_sort(undos, std::greater(), [](const Undo& undo) {
+    return std::pair(undo.selected.revisions.last, undo.selected.revisions.first);
+  });
+  return undos;
+}
+
 void print_change_summary(Invocation& in, const ChangeSummary& summary) {
   if (summary.changes == 0) {
     in.out.line("No changes " + describe_revisions(summary.span) + "." +
@@ -181,11 +191,12 @@ void print_change_summary(Invocation& in, const ChangeSummary& summary) {
     print_summary_note(in.out, "");
   };
   if (summary.bursts.size() > 1)
-    print_section("Totals, and the commands that undo them:", summary.totals);
+    print_section("Totals, and the commands that undo them:", latest_first(summary.totals));
   print_section("The largest directories, and the commands that undo them:", summary.directories);
   in.out.line(count_of(summary.changes, "change") + " " + describe_revisions(summary.span) +
-              ". The largest bursts, oldest first, and the commands that undo them:");
-  for (const Undo& burst : summary.bursts) print_undo(in, summary, burst, /*is_burst=*/true);
+              ". The largest bursts, latest first, and the commands that undo them:");
+  for (const Undo& burst : latest_first(summary.bursts))
+    print_undo(in, summary, burst, /*is_burst=*/true);
 }
 
 void print_change_summary_json(Invocation& in, const ChangeSummary& summary) {

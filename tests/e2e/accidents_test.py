@@ -91,8 +91,8 @@ class Accidents(backup_support.Case):
     def test_scripts_read_only_the_bursts(self) -> None:
         for value in ("first", "good", "bad"):
             put_all(self.server, {"app/a": value, "app/b": value})
-        expected = ["6 changes in revisions 2 to 4. The largest bursts, oldest first, and the commands that undo them:"]
-        for revision, operation in enumerate(["created", "updated", "updated"], start=2):
+        expected = ["6 changes in revisions 2 to 4. The largest bursts, latest first, and the commands that undo them:"]
+        for revision, operation in ((4, "updated"), (3, "updated"), (2, "created")):
             expected.append(f"2 keys {operation} at revision {revision}")
             expected.append(f"    gatehousectl rollback app/ --prefix --to-revision {revision - 1} --if-unchanged-since {revision} "
                             f"--endpoints={self.server.endpoint}")
