@@ -3,8 +3,8 @@
 import {parseMetrics} from "./metrics.js";
 
 const TIMEOUT_MS = 3000;
-// Kept only in memory. `byCertificate`: the browser's certificate names a user.
-export const session = {user: "", token: "", byCertificate: false, leaderless: false, authEnabled: false};
+// Kept only in memory. `byCertificate`: the browser's certificate names a user. `owner` is the user, also after an expiry.
+export const session = {user: "", owner: "", token: "", byCertificate: false, leaderless: false, authEnabled: false};
 // What a reverse proxy puts before /ui. Two leading slashes would name another host.
 export const basePath = location.pathname.replace(/\/+/g, "/").replace(/\/ui(\/[a-z]*)?$/, "").replace(/\/$/, "");
 

@@ -1,14 +1,15 @@
 // Creates, edits, restores or deletes one key. A draft survives failed requests, navigation within the page and signing in again.
 
-import {describeError, isUnavailable, needsSignIn} from "./api.js";
+import {describeError, isUnavailable, needsSignIn, session} from "./api.js";
 import {showDiff} from "./diff.js";
 import {$, escapedText, formatId, fromBase64, reveal, show, toBase64, unescapedBytes} from "./format.js";
 import {askToSignIn} from "./session.js";
 import {compareAndSwap} from "./store.js";
 import {editableForm, isJsonDocument} from "./text.js";
+import {onEnter} from "./views.js";
 
-// {action, pair, earlier, form, opener, busy, conflict}. `pair` is the version that the user started from, and `conflict` the one
-// found instead.
+// {action, pair, earlier, form, opener, busy, conflict, sent, awaitsSignIn}. `pair` is the version that the user started from,
+// and `conflict` the one found instead. Once the draft has been `sent`, the store may no longer have `pair`.
 let draft = null;
 let onWritten = null, onConflict = null;
 
@@ -45,6 +46,16 @@ function closeEditor() {
 
 export function closeUnusedEditor() { if (!hasChanges() && !draft?.busy) closeEditor(); }
 
+// The user selects a version: an earlier one, or null for the latest. A pending restore follows. Returns false while it is being sent.
+export function chooseVersion(earlier) {
+  if (draft?.action !== "restore") return true;
+  if (draft.busy) return false;
+  draft.earlier = earlier;
+  if (earlier) showDraftNotes();
+  else closeEditor();
+  return true;
+}
+
 // What the next write does to the lease of the version that it replaces. A new key never gets one.
 function leaseNote() {
   const lease = formatId(($("conflict").hidden ? draft.pair : draft.conflict)?.lease);
@@ -70,11 +81,13 @@ function showConflict(current) {
   draft.conflict = current;
   const what = !current ? "The key was deleted after you opened it." : !pair ? "The key already exists, with this value:"
     : `The key was changed at revision ${current.mod_revision}, after you opened it:`;
-  show("edit-status", `Not ${WORDS[action].done.toLowerCase()}. ${what}`, "bad");
+  const refusal = deleting ? "" : editableForm(fromBase64(current?.value)).refusal;
+  const why = refusal ? ` ${refusal} To replace it, delete the key first.` : "";
+  show("edit-status", `Not ${WORDS[action].done.toLowerCase()}.${why} ${what}`, "bad");
   showDiff($("conflict-diff"), fromBase64(pair?.value), fromBase64(current?.value));
   $("conflict-diff").hidden = !current;
   show("overwrite", current ? `${deleting ? "Delete" : "Overwrite"} revision ${current.mod_revision}` : `Create it again${pair?.lease ? ", without a lease" : ""}`);
-  $("overwrite").hidden = !deleting && Boolean(editableForm(fromBase64(current?.value)).refusal);
+  $("overwrite").hidden = Boolean(refusal);
   $("conflict").hidden = false;
   showDraftNotes();
   reveal("conflict");
@@ -85,6 +98,7 @@ function showWriteError(error) {
   let text = `The request was refused. ${describeError(error)}`;
   if (needsSignIn(error)) {
     askToSignIn();
+    draft.awaitsSignIn = true;
     $($("user").readOnly ? "password" : "user").focus();
     text = "The request was refused. Sign in, then try again.";
   } else if (error.code === 7) {
@@ -111,11 +125,12 @@ async function submitDraft(expected) {
   if (draft.busy) return;
   const key = draft.pair?.key ?? toBase64(unescapedBytes($("edit-key").value)), name = escapedText(fromBase64(key));
   const {action, earlier, pair} = draft, deleting = action === "delete";
-  if (action === "edit" && expected === pair && !hasChanges()) return finishEditing(name, `${name} was not changed.`);
+  if (action === "edit" && expected === pair && !hasChanges() && !draft.sent) return finishEditing(name, `${name} was not changed.`);
   const value = deleting ? null : earlier ? earlier.value ?? "" : toBase64(draft.form.encode($("edit-value").value));
   clearConflict();
   show("edit-status", deleting ? "Deleting…" : "Saving…", "note");
   setBusy(true);
+  draft.sent = true;
   const result = await compareAndSwap(key, expected, value, action !== "create").catch(showWriteError);
   setBusy(false);
   if (!result) return;
@@ -137,6 +152,11 @@ function cancelEditing() {
 // Calls written(action, key, message) when the store has the state that the user asked for, and conflicted() when it has another change.
 export function startEditor(written, conflicted) {
   [onWritten, onConflict] = [written, conflicted];
+  onEnter(null, () => {
+    if (!draft?.awaitsSignIn || !session.token) return;
+    draft.awaitsSignIn = false;
+    show("edit-status", "Your change has not been saved yet.", "note");
+  });
   $("editor").addEventListener("submit", (event) => {
     event.preventDefault();
     submitDraft(draft.pair);

@@ -71,8 +71,9 @@ export function databasesOf(statuses, metrics) {
 export function* quotaFaults(databases) {
   const full = databases.filter(({share}) => share > QUOTA_WARNING_SHARE);
   if (full.length === 0) return;
-  yield banner(full[0].share > QUOTA_CRITICAL_SHARE ? "bad" : "warn", `Near quota on member ${full.map(({name}) => name).sort().join(", ")}`,
-               `${formatPercent(full[0].share)} is used. Compact and defragment, or raise --quota-backend-bytes.`);
+  const {share} = full[0], names = full.map(({name}) => name).sort().join(", ");
+  yield banner(share > QUOTA_CRITICAL_SHARE ? "bad" : "warn", `${share > 1 ? "Over" : "Near"} quota on member ${names}`,
+               `${formatPercent(share)} is used. Compact, and then run defrag with the members' own addresses, or raise --quota-backend-bytes.`);
 }
 
 export function* memberFaults(metrics) {

@@ -48,6 +48,7 @@ export const stateCell = (text, className = "") => ({text, className, pill: true
 
 // `level` is the class of the p99.
 export function latencyCells(history, metric, wanted, level = "") {
+  if (!history.latest.has(`${metric}_bucket`)) return [numberCell("not reported", "soft"), numberCell("")];
   const resolution = history.resolution(metric);
   const [half, most] = [0.5, 0.99].map((q) => history.quantile(q, metric, wanted))
     .map((seconds) => (seconds !== null && seconds <= resolution ? `under ${formatSeconds(resolution)}` : formatSeconds(seconds)));
@@ -64,9 +65,13 @@ export function formatSeconds(value) {
   if (value < 0.001) return `${(value * 1e6).toFixed(0)} µs`;
   return value < 1 ? `${(value * 1e3).toFixed(value < 0.01 ? 1 : 0)} ms` : `${value.toFixed(1)} s`;
 }
-export function formatDuration(seconds, round = Math.round) {
-  const [size, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([each]) => seconds >= 2 * each) ?? [1, "s"];
-  return `${round(seconds / size)} ${unit}`;
+// In at most two units, such as "2 min 30 s".
+export function formatDuration(seconds) {
+  const units = [[86400, "days"], [3600, "h"], [60, "min"], [1, "s"]];
+  const at = units.findIndex(([each]) => seconds >= 2 * each || each === 1);
+  const [size, unit] = units[at], [nextSize, nextUnit] = units[at + 1] ?? [1, ""];
+  const rest = Math.floor((seconds % size) / nextSize);
+  return `${Math.floor(seconds / size)} ${unit}${rest > 0 ? ` ${rest} ${nextUnit}` : ""}`;
 }
 export function formatAge(unixMs) { return formatDuration((Date.now() - unixMs) / 1000); }
 export function formatTime(unixMs) { return new Date(unixMs).toLocaleString("en-GB"); }
@@ -78,7 +83,7 @@ export function formatBytes(value) {
   return `${size < 10 && unit ? size.toFixed(1) : Math.round(size)} ${units[unit]}`;
 }
 // IDs are 64-bit numbers in JSON's strings; people know them in hex.
-export function formatId(decimal) { return decimal && decimal !== "0" ? BigInt(decimal).toString(16) : ""; }
+export function formatId(decimal) { return decimal && decimal !== "0" ? BigInt.asUintN(64, BigInt(decimal)).toString(16) : ""; }
 
 export function fromBase64(text) { return Uint8Array.from(atob(text ?? ""), (c) => c.charCodeAt(0)); }
 export function toBase64(bytes) { return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")); }

@@ -72,16 +72,19 @@ async function listGrants(prefix, isLatest, takeFocus) {
 function addEntries(entries, takeFocus) {
   const items = entries.map(entryItem), first = items[0]?.firstChild, tabStop = $("key-list").querySelector("[tabindex='0']");
   $("key-list").append(...items);
-  markSelected();
+  markSelected(!takeFocus);
   if (!first || (tabStop && !takeFocus)) return;
   if (tabStop) tabStop.tabIndex = -1;
   first.tabIndex = 0;
   if (takeFocus) first.focus();
 }
 
-function markSelected() {
+function markSelected(scroll = true) {
   const selected = parameter("key");
   for (const button of $("key-list").querySelectorAll("button")) button.setAttribute("aria-current", button.dataset.key === selected);
+  // Only the list scrolls, because the page follows the value.
+  const list = $("key-list"), row = list.querySelector("[aria-current=true]");
+  if (row && scroll) list.scrollTop = Math.min(row.offsetTop, Math.max(list.scrollTop, row.offsetTop + row.offsetHeight - list.clientHeight));
 }
 
 function entryItem({name, isFolder, count}) {

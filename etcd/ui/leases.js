@@ -3,7 +3,7 @@
 import {call} from "./api.js";
 import {$, countOfNoun, element, escapedText, formatCount, formatDuration, formatId, fromBase64, reveal, setText} from "./format.js";
 import {reporting} from "./session.js";
-import {poll, viewUrl} from "./views.js";
+import {onEnter, parameter, poll, viewUrl} from "./views.js";
 
 const LEASES_AT_ONCE = 20, KEYS_AT_ONCE = 100, COUNTDOWN_MS = 500;
 let leaseIds = [];
@@ -11,7 +11,7 @@ let leaseIds = [];
 // The page does not see renewals, so the time is a lower bound.
 function showTimeLeft(node) {
   const left = (node.dataset.endsAt - Date.now()) / 1000, granted = formatDuration(Number(node.dataset.granted));
-  setText(node, left > 0 ? `${formatDuration(left, Math.floor)} of ${granted} left` : `expired, unless renewed for another ${granted}`);
+  setText(node, left > 0 ? `${formatDuration(left)} of ${granted} left` : `expired, unless renewed for another ${granted}`);
 }
 
 // A node that counts down the time in a LeaseTimeToLive response, which was requested at `askedMs`.
@@ -58,7 +58,18 @@ const loadLeases = reporting("leases-note", "the leases", async (isLatest, fromS
   return ids.length ? `${formatCount(shown)} of ${formatCount(ids.length)} leases` : "No leases.";
 });
 
+// For the URL's ?lease=ID. Users who may not list all leases can still look one up.
+const showLease = reporting("leases-note", "this lease", async (isLatest, id) => {
+  const row = await leaseRow(id);
+  if (!isLatest()) return "";
+  $("leases").replaceChildren(row);
+  $("more-leases").hidden = true;
+  reveal("leases");
+  return "";
+});
+
 export function startLeases() {
+  onEnter("keys", () => /^-?\d+$/.test(parameter("lease")) && showLease(parameter("lease")));
   $("list-leases").addEventListener("click", () => loadLeases(true));
   $("more-leases").addEventListener("click", () => loadLeases(false));
   poll("keys", COUNTDOWN_MS, () => document.querySelectorAll("[data-ends-at]").forEach(showTimeLeft));

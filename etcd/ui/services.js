@@ -117,12 +117,15 @@ function showGroups(all, found) {
     someNames(list.flatMap((each) => each.tags).sort())]}));
 }
 
+// A reason begins with what was checked, and ends with the cause.
+const shortReason = (text) => (text.length > REASON_CHARACTERS ? `${text.slice(0, REASON_CHARACTERS / 2)}…${text.slice(1 - REASON_CHARACTERS / 2)}` : text);
+
 // Since when the host has been in its state, and why.
 function causeCells({state, lost_at: lostAt, causes}) {
   const since = state === "lost" ? lostAt : causes.map((each) => each.since).filter(Boolean).sort()[0];
   const reasons = state === "lost" ? ["It stopped renewing its lease"] : causes.map((each) => each.reason);
   const time = Date.parse(since);
-  return [{text: Number.isNaN(time) ? "–" : formatTime(time), className: "soft"}, someNames(reasons.map((text) => text.slice(0, REASON_CHARACTERS)))];
+  return [{text: Number.isNaN(time) ? "–" : formatTime(time), className: "soft"}, someNames(reasons.map(shortReason))];
 }
 
 function hostRow(host) {
@@ -201,7 +204,7 @@ export function startServices() {
     if (fromTable) $("services-title").focus();
   });
   $("filter").addEventListener("input", () => {
-    history.replaceState(null, "", viewUrl("services", {...Object.fromEntries(new URLSearchParams(location.search)), filter: $("filter").value}));
+    history.replaceState(history.state, "", viewUrl("services", {...Object.fromEntries(new URLSearchParams(location.search)), filter: $("filter").value}));
     showServices();
   });
   for (const id of Object.keys(rowLimits)) {

@@ -1,7 +1,7 @@
 // Signing in and out, and the display of failed requests.
 
 import {call, describeError, needsSignIn, session} from "./api.js";
-import {$, formatAge, show} from "./format.js";
+import {$, formatAge, reveal, show} from "./format.js";
 import {noteAuthState, unlessLocked} from "./refusals.js";
 import {showView} from "./views.js";
 
@@ -23,6 +23,7 @@ function setUser(user, token) {
   showUser();
   if (!token) return;
   // The page now holds what this user has read and typed, also after an expiry. Another one must sign out first, which clears it.
+  session.owner = user;
   $("user").readOnly = true;
   $("sign-out").hidden = $("same-user").hidden = false;
 }
@@ -68,9 +69,12 @@ export async function detectAuth(metrics) {
 export function askToSignIn() {
   refusedAt = performance.now();
   setAuthEnabled(true);
-  if (session.token) show("auth-status", "Your session has expired.", "note");
+  const expired = Boolean(session.token);
   setUser("", "");
   showSignIn(true);
+  if (!expired) return;
+  show("auth-status", "Your session has expired.", "bad");
+  reveal("sign-in");
 }
 
 // Wraps `work` so that the element `id` shows the text that it returns, or why it failed. `what` completes "Sign in to see".

@@ -63,13 +63,25 @@ async function entriesOfGrant(prefix, {key = "", range_end: end}) {
   return kvs.map((each) => ({name: fromBase64(each.key), isFolder: false, partial: more}));
 }
 
+async function readOwnGrants() {
+  const {roles = []} = await call("/v3/auth/user/get", {name: session.user});
+  const grants = (await Promise.all(roles.map((role) => call("/v3/auth/role/get", {role})))).flatMap(({perm = []}) => perm);
+  return {grants, isRoot: roles.includes("root")};
+}
+
+// Whether the user's roles name the key, which is in base64, only for reading. Behind a proxy's namespace they do not name it.
+export async function isReadOnly(key) {
+  if (!session.token) return false;
+  const {grants, isRoot} = await readOwnGrants(), name = atob(key);
+  const covering = grants.filter(({key: from = "", range_end: end}) => (end ? atob(from) <= name && (end === "AA==" || name < atob(end)) : from === key));
+  return !isRoot && covering.length > 0 && covering.every(({permType = "READ"}) => permType === "READ");
+}
+
 // The entries below `prefix` that the user's roles name. Each is tried, because a proxy's namespace shifts keys but not grants.
 export async function grantedEntries(prefix) {
-  const {roles = []} = await call("/v3/auth/user/get", {name: session.user});
   const start = atob(toBase64(prefix));
   const overlaps = ({key = "", range_end: end = ""}) => atob(key).startsWith(start) || (atob(key) < start && (atob(end) > start || end === "AA=="));
-  const grants = (await Promise.all(roles.map((role) => call("/v3/auth/role/get", {role})))).flatMap(({perm = []}) => perm)
-    .filter((each) => each.permType !== "WRITE" && overlaps(each));
+  const grants = (await readOwnGrants()).grants.filter((each) => each.permType !== "WRITE" && overlaps(each));
   const distinct = [...new Map(grants.map((each) => [`${each.key} ${each.range_end}`, each])).values()].slice(0, GRANTS_SHOWN);
   const tried = await Promise.allSettled(distinct.map((grant) => entriesOfGrant(prefix, grant)));
   return [...new Map(tried.flatMap(({value = []}) => value).map((entry) => [`${toBase64(entry.name)} ${entry.isFolder}`, entry])).values()];

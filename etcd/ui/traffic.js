@@ -52,7 +52,7 @@ async function askMetrics() {
   show("failed", formatRate(failed));
   drawLine("calls-line", lines.calls, all);
   drawLine("failed-line", lines.failed, failed);
-  show("rest", formatRate(cluster.rate("gatehouse_rest_requests_total", {}, 2)));
+  show("rest", cluster.latest.has("gatehouse_build_info") ? formatRate(cluster.rate("gatehouse_rest_requests_total", {}, 2)) : "not reported");
   show("pending", formatCount(cluster.value("etcd_server_proposals_pending")));
   show("key-count", formatCount(cluster.value("etcd_debugging_mvcc_keys_total")));
   show("watchers", formatCount(cluster.value("etcd_debugging_mvcc_watcher_total")));

@@ -1,16 +1,17 @@
 // The Usage view: who sends the requests, and which prefixes take up the space. The server allows it for root only.
 
-import {get} from "./api.js";
+import {ApiError, get, isUnavailable, session} from "./api.js";
 import {$, escapedText, formatBytes, formatCount, formatRate, fromBase64, numberCell, reveal, setRows, show, unescapedBytes, wrappedCell} from "./format.js";
 import {unlessRefused} from "./refusals.js";
 import {reporting} from "./session.js";
 import {onEnter, parameter, poll, viewUrl} from "./views.js";
 
 const TOP_MS = 5000, SCAN_TIMEOUT_MS = 120000;
+const LOCAL_HOST = /^(127[\d.]+|\[?::1\]?|unix)$/;
 const FIELDS = {by: "top-by", sort: "top-sort", scope: "top-scope", prefix: "du-prefix"};  // by URL parameter
 
 function saveSelection() {
-  history.replaceState(null, "", viewUrl("usage", Object.entries(FIELDS).map(([name, id]) => [name, $(id).value])));
+  history.replaceState(history.state, "", viewUrl("usage", Object.entries(FIELDS).map(([name, id]) => [name, $(id).value])));
 }
 
 function loadSelection() {
@@ -22,6 +23,9 @@ function loadSelection() {
 
 async function getAsRoot(path, timeoutMs) {
   return get(path, timeoutMs).catch((error) => {
+    if (session.leaderless && isUnavailable(error)) {
+      throw new ApiError(503, 14, "The cluster has no quorum, so no member can confirm that you may see this.");
+    }
     if (error.code === 7) error.message = "This requires the root role.";
     throw error;
   });
@@ -44,7 +48,10 @@ const askTop = reporting("top-note", "the usage", async (isLatest) => {
   const ofCluster = table === answer.cluster;
   const refused = (answer.refused ?? []).map(({directory, user, client}) =>
     `Near the quota, this proxy refuses the writes of ${client}${user && ` as ${user}`} to ${directory}.`);
-  return [...refused, ...ofCluster ? missing : ["These are the requests to this proxy, including those that its cache answers."]].join(" ");
+  const unnamed = table[$("top-by").value].some(({name}) => LOCAL_HOST.test(name));
+  const ofProxy = ["These are the requests to this proxy, including those that its cache answers.",
+                   ...unnamed ? ["A local address without a program stands for connections that have been closed, or are hardly used."] : []];
+  return [...refused, ...ofCluster ? missing : ofProxy].join(" ");
 });
 
 // This scans the database, so it runs only when the user asks, never on a timer or on opening a URL.

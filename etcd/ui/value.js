@@ -2,16 +2,17 @@
 
 import {call} from "./api.js";
 import {showDiff} from "./diff.js";
-import {openEditor} from "./editor.js";
+import {chooseVersion, openEditor} from "./editor.js";
 import {$, element, escapedText, formatBytes, formatCount, formatId, formatTime, fromBase64, hexDump, reveal, show, toBase64, unescapedBytes} from "./format.js";
 import {countdownOf} from "./leases.js";
 import {reporting} from "./session.js";
-import {readRange} from "./store.js";
+import {isReadOnly, readRange} from "./store.js";
 import {describeFormat, editableForm, readableText, shownPart} from "./text.js";
+import {parameter, viewUrl} from "./views.js";
 
 const PREVIEW_LENGTH = 200, VERSIONS_AT_ONCE = 10;
 let versions = [];  // newest first
-let shownPair = null;
+let shownPair = null, readOnly = false;
 
 export const selectKey = reporting("value-status", "this key", async (isLatest, key) => {
   $("value").hidden = true;
@@ -22,14 +23,20 @@ export const selectKey = reporting("value-status", "this key", async (isLatest, 
   const when = `Read on ${formatTime(Date.now())}${found.unconfirmed ? " without a quorum, so it may be out of date" : ""}.`;
   if (!pair) return `This key does not exist. ${when}`;
   versions = [];
+  readOnly = false;
   $("versions").replaceChildren();
   $("compare").replaceChildren(element("option", {value: ""}, "nothing"));
   show("value-read", when, found.unconfirmed ? "warn" : "note");
   show("value-key", escapedText(fromBase64(pair.key)));
   addVersion(pair).click();
   $("value").hidden = false;
-  if ($("editor").hidden && !$("written").textContent) reveal("value-key");
+  if ($("editor").hidden && !$("written").textContent && !parameter("lease")) ["value-text", "value-key"].forEach(reveal);
   olderVersions();
+  isReadOnly(pair.key).then((found) => {
+    if (!isLatest() || !found) return;
+    readOnly = true;
+    showValue();
+  }, () => null);
   return "";
 });
 
@@ -38,7 +45,8 @@ function addVersion(pair) {
   $("compare").append(element("option", {value: pair.mod_revision}, `revision ${pair.mod_revision}`));
   const preview = readableText(fromBase64(pair.value), false).replace(/\n\s*/g, " ↵ ").slice(0, PREVIEW_LENGTH);
   const button = element("button", {type: "button"}, element("span", {class: "soft"}, `revision ${pair.mod_revision} `), preview);
-  button.addEventListener("click", () => {
+  button.addEventListener("click", (event) => {
+    if (event.isTrusted && !chooseVersion(pair === versions[0] ? null : pair)) return;
     for (const each of $("versions").querySelectorAll("button")) each.setAttribute("aria-current", each === button);
     showVersion(pair);
   });
@@ -65,10 +73,12 @@ const olderVersions = reporting("history-note", "the history", async (isLatest) 
   return "These are all versions since the key was created.";
 });
 
+const leaseLink = (id) => element("a", {href: viewUrl("keys", {prefix: parameter("prefix") ?? "", key: parameter("key"), lease: id})}, formatId(id));
+
 function showVersion(pair) {
   shownPair = pair;
   const bytes = fromBase64(pair.value);
-  const lease = element("span", {}, formatId(pair.lease) || "none");
+  const lease = element("span", {}, pair.lease ? leaseLink(pair.lease) : "none");
   const facts = {Created: formatCount(pair.create_revision), Modified: formatCount(pair.mod_revision), Version: formatCount(pair.version),
                  Size: formatBytes(bytes.length), Format: describeFormat(bytes), Lease: lease};
   $("value-facts").replaceChildren(...Object.entries(facts).map(([name, text]) => element("div", {}, element("dt", {}, name), element("dd", {}, text))));
@@ -83,10 +93,11 @@ function showVersion(pair) {
 function showValue() {
   const bytes = fromBase64(shownPair.value), part = shownPart(bytes);
   const asHex = $("as-hex").checked, formatJson = $("as-json").checked;
-  const refusal = shownPair === versions[0] ? editableForm(bytes).refusal : "This is an earlier version.";
+  const isEarlier = shownPair !== versions[0];
+  const refusal = readOnly ? "Your roles may only read this key." : isEarlier ? "This is an earlier version." : editableForm(bytes).refusal;
   $("edit").disabled = Boolean(refusal);
-  $("delete").disabled = shownPair !== versions[0];
-  $("restore").hidden = shownPair === versions[0];
+  $("delete").disabled = readOnly || isEarlier;
+  $("restore").hidden = readOnly || !isEarlier;
   const notes = [part.length < bytes.length && `Showing the first ${formatBytes(part.length)}.`, refusal];
   const [newer, older] = versions.filter((each) => each === shownPair || each.mod_revision === $("compare").value);
   if (older) {

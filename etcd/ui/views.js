@@ -13,7 +13,13 @@ export const viewUrl = (view, parameters) => `${basePath}/ui/${view}?${new URLSe
 // Runs `hook` when the view opens, when its URL changes and after a sign-in. `view` is null for all views.
 export function onEnter(view, hook) { enterHooks.push({view, hook}); }
 
+// The browser's history outlives a sign-out, and its URLs name keys and services. So each entry records whose it is.
+function forgetOthersUrl() {
+  if (history.state?.owner && history.state.owner !== session.owner) history.replaceState(null, "", location.pathname);
+}
+
 export function showView() {
+  if (session.owner) history.replaceState({owner: session.owner}, "");
   const links = [...document.querySelectorAll("header nav a:not([hidden])")];
   const active = links.find((link) => link.pathname === location.pathname) ?? links[0];
   currentView = active.pathname.split("/").at(-1);
@@ -50,7 +56,11 @@ export function poll(view, everyMs, work) {
 export function startViews() {
   $("proxy-link").hidden = !isProxy;
   for (const link of document.querySelectorAll("header nav a")) link.setAttribute("href", basePath + link.pathname);
-  window.addEventListener("popstate", showView);
+  if (performance.getEntriesByType("navigation")[0]?.type === "back_forward") forgetOthersUrl();
+  window.addEventListener("popstate", () => {
+    forgetOthersUrl();
+    showView();
+  });
   document.addEventListener("click", (event) => {
     const link = event.target.closest("a[href^='/']");
     if (!link || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;

@@ -16,10 +16,15 @@ std::string name_client(std::string_view counted, const FindLocalClient& find, C
   const size_t mark = counted.find(kConnectionMark);
   if (mark == std::string_view::npos) return std::string(counted);
   const std::string_view host = counted.substr(0, mark);
-  const std::optional<LocalClient> client = find(counted.substr(mark + 1));
+  const std::string_view connection = counted.substr(mark + 1);
+  const std::optional<LocalClient> client = find(connection);
+  counts.port_requests = 0;  // the connection is closed, or has a better name
   if (!client) return std::string(host);
-  if (client->pid != 0) counts.port_requests = 0;
-  return describe(*client, host);
+  // Where the program is hidden, each connection keeps its row, so that the heavy ones can be traced.
+  const size_t colon = connection.rfind(':');
+  if (host == "unix")
+    return describe(*client, "unix, pid " + std::string(connection.substr(0, colon)));
+  return describe(*client, std::string(host).append(":").append(connection.substr(colon + 1)));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "common/base/ascii.h"
 #include "etcd/usage/names.h"
@@ -12,6 +13,13 @@ namespace {
 LocalClient client_of(uid_t uid, pid_t pid) {
   std::string program = pid == 0 ? "" : program_of(pid);
   return {user_name(uid), program.empty() ? 0 : static_cast<uint32_t>(pid), std::move(program)};
+}
+
+// On Debian, the host's own name resolves to 127.0.1.1.
+std::vector<std::string> loopback_hosts_of(const std::string& listener, bool ipv6) {
+  if (listener != "0.0.0.0" && listener != "::") return {listener};
+  if (ipv6) return {"::1"};
+  return {"127.0.0.1", "127.0.1.1"};
 }
 
 }  // namespace
@@ -59,11 +67,11 @@ std::optional<SocketOwner> LocalClients::socket_at(std::string_view address) con
   if (!source.ok()) return std::nullopt;
   for (const loop::ListeningSockets::Entry& listener : sockets_.in_use()) {
     if (listener.type != SOCK_STREAM || listener.address.family() == AF_UNIX) continue;
-    std::string own = listener.address.host();
-    if (own == "0.0.0.0" || own == "::") own = ipv6 ? "::1" : "127.0.0.1";
-    const auto destination = loop::SocketAddress::ip(own, listener.address.port());
-    if (!destination.ok()) continue;
-    if (const auto socket = find_socket(*source, *destination)) return socket;
+    for (const std::string& own : loopback_hosts_of(listener.address.host(), ipv6)) {
+      const auto destination = loop::SocketAddress::ip(own, listener.address.port());
+      if (!destination.ok()) continue;
+      if (const auto socket = find_socket(*source, *destination)) return socket;
+    }
   }
   return std::nullopt;
 }

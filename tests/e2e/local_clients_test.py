@@ -61,7 +61,7 @@ class LocalClients(UsageCase):
         proxy = self.proxy(self.users(enabled=False).etcd.endpoints, f"--audit-log={log}", f"--listen-addr=unix://{path}",
                            f"--listen-addr=0.0.0.0:{other_port}")
         reader = self.program("reader", proxy.endpoint, "range", 200)
-        odd = self.program("a\n\x1b[2J\\", f"127.0.0.1:{other_port}", "put", 20)
+        odd = self.program("a\n\x1b[2J\\", f"127.0.1.1:{other_port}", "put", 20)
         unix = self.program("over-unix", str(path), "put", 10)
         self.assertEqual(self.clients(proxy)[:3], [(f"reader (pid {reader.pid}, user {USER})", 200),
                                                    (rf"a\x0a\x1b[2J\x5c (pid {odd.pid}, user {USER})", 20),
@@ -91,8 +91,12 @@ class LocalClients(UsageCase):
                             f"--endpoints={self.users(enabled=False).member.endpoint}", f"--data-dir={self.scratch()}/data")
         proxy.endpoint = f"127.0.0.1:{port}"
         cluster.wait_for(lambda: proxy.check_alive() and cluster.http_get(port, "/livez"), "the proxy")
-        self.program("hidden", proxy.endpoint, "range", 50)
-        self.assertGreaterEqual(dict(self.clients(proxy))["127.0.0.1 (user root)"], 50)
+        self.program("light", proxy.endpoint, "range", 10)
+        self.program("heavy", proxy.endpoint, "range", 50)
+        rows = self.clients(proxy)[:2]
+        self.assertEqual([requests for _, requests in rows], [50, 10])
+        for name, _ in rows:
+            self.assertRegex(name, r"^127\.0\.0\.1:\d+ \(user root\)$")
 
 
 class AcrossAnUpgrade(UpgradeCase):

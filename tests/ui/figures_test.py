@@ -20,7 +20,7 @@ def numbers_in(text):
 
 
 def sizes_in(text):
-    return [float(number) * UNITS[unit] for number, unit in re.findall(r"([\d.]+) (\w*B)", text)]
+    return [float(number) * UNITS[unit] for number, unit in re.findall(r"(-?[\d.]+) (\w*B)", text)]
 
 
 class Figures(UiCase):
@@ -50,9 +50,10 @@ class Figures(UiCase):
         page.wait_for_part("#saved-reads-note", "reads for")
         self.assertEqual(numbers_in(page.text("#saved-reads-note"))[0], count)
         # A mirror makes one more call in each second until the page is read.
-        percent = float(page.text("#saved-reads").split()[0])
-        self.assertAlmostEqual(percent, max(0, 100 * (1 - calls / direct_calls)), delta=3)
-        self.assertAlmostEqual(sum(sizes_in(page.text("#saved-bytes"))), max(0, direct_bytes - sent), delta=0.05 * direct_bytes)
+        percent = float(page.text("#saved-reads").replace("costs ", "-").split()[0])
+        self.assertAlmostEqual(percent, 100 * (1 - calls / direct_calls), delta=3)
+        saved_bytes = sum(sizes_in(page.text("#saved-bytes").replace("costs ", "-")))
+        self.assertAlmostEqual(saved_bytes, direct_bytes - sent, delta=0.05 * direct_bytes)
         return percent
 
     def test_no_load(self):
@@ -74,7 +75,7 @@ class Figures(UiCase):
         put(self.port, "/app/a", "x" * 1000)
         proxy = self.proxy_for(self.etcd, "--mirror=/app/")
         wait_for(lambda: support.total(support.metrics(proxy.port), "gatehouse_proxy_cache_serving"), "the mirror")
-        self.assertEqual(self.compare_savings(proxy, {"key": b64("/app/a")}, 1000), 0)
+        self.assertLessEqual(self.compare_savings(proxy, {"key": b64("/app/a")}, 1000), 0)
 
     def test_serializable_reads(self):
         put(self.port, "/app/a", "x" * 1000)

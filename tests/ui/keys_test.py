@@ -281,6 +281,50 @@ class Keys(UiCase):
         self.save(page, "already has this value")
         self.assertEqual(self.pair("k")["version"], "2")
 
+    def test_the_former_value_after_a_lost_response(self) -> None:
+        put(self.port, "k", "former")
+        page = self.open(self.port, "/ui/keys?key=k")
+        page.page.route("**/txn", lambda route: route.fetch() and route.abort(), times=1)
+        self.edit(page, "other")
+        self.save(page, "may or may not", "#edit-status")
+        page.page.fill("#edit-value", "former")
+        self.save(page, "The key was changed", "#edit-status")
+
+    def test_a_restore_follows_the_selection(self) -> None:
+        revisions = [put(self.port, "k", value) for value in ("first", "second", "third")]
+        page = self.open(self.port, "/ui/keys?key=k")
+        page.page.locator("#versions button").nth(1).click()
+        page.page.click("#restore")
+        page.page.locator("#versions button").nth(2).click()
+        page.wait_for_part("#edit-note", f"revision {revisions[0]}.")
+        self.save(page, "Restored")
+        self.assertEqual(self.value("k"), "first")
+
+    def test_a_restricted_user_follows_a_lease(self) -> None:
+        self.grant(-2, 60 * 3600)
+        for key in ("/own/a", "/own/b"):
+            put(self.port, key, "", -2)
+        enable_auth(self.port, {"/own/": "READ"})
+        page = self.open(self.port, "/ui/keys?prefix=/own/&key=/own/a")
+        page.sign_in("app", "pw")
+        page.page.click("#value-facts a:text-is('fffffffffffffffe')")
+        page.wait_for_part("#leases", "2 days 11 h of 2 days 12 h left")
+        self.assertEqual(page.texts("#leases a"), ["/own/a", "/own/b"])
+
+    def test_back_shows_nothing_of_the_last_user(self) -> None:
+        put(self.port, "/secret/k")
+        enable_auth(self.port, {})
+        page = self.open(self.port, "/ui/keys?prefix=/secret/")
+        page.sign_in("root", "pw")
+        self.choose(page, "k")
+        page.go("cluster")
+        page.sign_out()
+        page.sign_in("app", "pw")
+        for _ in range(2):
+            page.page.go_back()
+            page.wait("location.pathname === '/ui/keys' && !document.querySelector('#keys').hidden")
+            self.assertNotIn("secret", page.page.text_content("main") + page.page.input_value("#prefix") + page.page.url)
+
     def test_a_restricted_user_whose_token_expires(self) -> None:
         for key in ("/own/k", "/shared/k", "/secret/k"):
             put(self.port, key, "old")
@@ -292,9 +336,8 @@ class Keys(UiCase):
         self.keep_screenshot(page, "restricted")
         for name in ("/shared/", "k"):
             self.choose(page, name)
-        self.edit(page, "new")
-        self.save(page, "refused. etcdserver: permission denied", "#edit-status")
-        self.discard(page)
+        page.wait_for_text("#value-note", "Your roles may only read this key.")
+        self.assertTrue(page.page.is_disabled("#edit") and page.page.is_disabled("#delete"))
         page.go("keys")
         for name in ("/own/", "k"):
             self.choose(page, name)
@@ -302,6 +345,7 @@ class Keys(UiCase):
         self.assertTrue(post(self.port, "/v3/auth/user/changepw", {"name": "app", "password": "pw2"}, user="root:pw"))
         self.save(page, "Sign in", "#edit-status")
         page.sign_in("app", "pw2")
+        page.wait_for_text("#edit-status", "Your change has not been saved yet.")
         page.go("cluster")
         page.go("keys")
         self.save(page)

@@ -322,7 +322,7 @@ class Ui(UiCase):
         page = self.open(port, "/ui/keys")
         page.page.click("#list-leases")
         page.page.click("#leases a:text-is('history/a&b')")
-        page.wait_for_part("#value-facts", "59 min of 60 min left")
+        page.wait_for_part("#value-facts", " s of 60 min left")
         page.page.click("#older")
         page.wait_for_part("#history-note", "all versions")
         self.assertEqual(page.page.locator("#versions button").all_text_contents()[::-1],

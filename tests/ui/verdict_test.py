@@ -119,7 +119,7 @@ class Verdict(UiCase):
         members[1].start()
         for port in (port_of(members[0]), self.proxy_for(members).port):
             page = self.open(port)
-            page.wait_for_part("#banners .bad", "Near quota on member m1")
+            page.wait_for_part("#banners .bad", "Over quota on member m1")
             for _ in range(5):
                 page.page.wait_for_event("response", lambda response: response.url.endswith("/status"))
                 self.assertRegex(page.text("#database"), " of 879 KiB$")

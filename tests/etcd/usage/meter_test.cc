@@ -51,7 +51,7 @@ TEST(Meter, NamesLocalConnections) {
   std::map<std::string, uint64_t> requests;
   for (const auto& row : traffic.clients()) requests[row.name()] = row.requests();
   const std::map<std::string, uint64_t> expected = {
-      {"127.0.0.1", 4996}, {"a\\x0ab (pid 7, user www)", 200}, {"127.0.0.1 (user www)", 100}};
+      {"127.0.0.1", 4996}, {"a\\x0ab (pid 7, user www)", 200}, {"127.0.0.1:3 (user www)", 100}};
   EXPECT_EQ(requests, expected);
 }
 
