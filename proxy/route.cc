@@ -102,7 +102,8 @@ const char* cause_of_denial(const Shared& shared) {
 std::vector<std::string> other_problems(const Shared& shared, uint64_t now_ms) {
   std::vector<std::string> problems;
   if (shared.name.empty()) problems = shared.process.host_problems();
-  problems.append_range(usage::quota_problems(shared.brake, shared.usage.private_names, now_ms));
+  problems.append_range(
+      usage::quota_problems(shared.brake, shared.usage.history->has_public_names(), now_ms));
   const auto list = shared.mirrors.list();
   for (const auto& each : *list) {
     if (each->automatic() || shared.mirrors.is_internal(*each)) continue;

@@ -59,9 +59,11 @@ bool Brake::should_ask(const std::optional<Room>& room, bool refused, uint64_t n
   return (!room || room->reported_ms + kOverdueMs <= now_ms) && has_waited(kOverdueMs);
 }
 
-void Brake::on_ended(uint64_t bytes) {
+void Brake::on_ended(uint64_t bytes, bool stored) {
   in_flight_bytes_ -= static_cast<int64_t>(bytes);
   CHECK(in_flight_bytes_ >= 0);
+  if (stored) return;
+  unreported_bytes_ = std::max(in_flight_bytes_, unreported_bytes_ - static_cast<int64_t>(bytes));
 }
 
 void Brake::on_report(const Report& report, uint64_t now_ms) {
@@ -69,8 +71,7 @@ void Brake::on_report(const Report& report, uint64_t now_ms) {
   databases_.on_report(report, now_ms);
   const std::optional<Room> after = databases_.least_room(now_ms);
   const int64_t shown = before && after ? after->bytes_in_use - before->bytes_in_use : -1;
-  // etcd reports an answered write only after the next commit. One whose comparison has failed never
-  // shows, and a compaction hides the others.
+  // etcd reports an answered write only after the next commit. A compaction can hide it for good.
   const int64_t uncommitted =
       shown < 0 ? 0 : std::min(unreported_bytes_ - shown, add_recent(0, now_ms));
   unreported_bytes_ = std::max(in_flight_bytes_, uncommitted);

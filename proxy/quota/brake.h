@@ -39,7 +39,8 @@ class Brake {
 
   // Unless the write is refused, on_ended() must follow.
   Decision offer(const queue::Stored& write, std::string_view connection, uint64_t now_ms);
-  void on_ended(uint64_t bytes);
+  // `stored`: the response says that the write took effect.
+  void on_ended(uint64_t bytes, bool stored);
 
   void on_report(const Report& report, uint64_t now_ms);
   Databases& databases() { return databases_; }

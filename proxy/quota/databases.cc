@@ -72,6 +72,7 @@ Databases::Database& Databases::database_of(uint64_t member_id) {
 }
 
 std::optional<Room> Databases::Database::room() const {
+  if (report.cut_off) return std::nullopt;
   const int64_t quota = report.quota_bytes != 0 ? report.quota_bytes : looked_up_quota_bytes;
   // A file that has outgrown a quota that was looked up suggests that the quota has been raised.
   if (quota <= 0 || (report.quota_bytes == 0 && report.file_bytes > quota)) return std::nullopt;

@@ -19,6 +19,8 @@ struct Report {
   int64_t file_bytes = 0;
   int64_t bytes_in_use = 0;
   int64_t quota_bytes = 0;  // 0: not reported. Negative: there is no quota
+  // It has no leader, or is corrupt. Its size then says nothing about the members that take writes.
+  bool cut_off = false;
 };
 
 struct Room {

@@ -12,9 +12,9 @@ Brake::Decision SharedBrake::offer(const queue::Stored& write, std::string_view 
   return decision;
 }
 
-void SharedBrake::on_ended(uint64_t bytes) {
+void SharedBrake::on_ended(uint64_t bytes, bool stored) {
   const MutexLock lock(mutex_);
-  brake_.on_ended(bytes);
+  brake_.on_ended(bytes, stored);
 }
 
 void SharedBrake::on_report(const Report& report, uint64_t now_ms) {

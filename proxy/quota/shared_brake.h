@@ -18,7 +18,7 @@ namespace gatehouse::quota {
 class SharedBrake {
  public:
   Brake::Decision offer(const queue::Stored& write, std::string_view connection, uint64_t now_ms);
-  void on_ended(uint64_t bytes);
+  void on_ended(uint64_t bytes, bool stored);
 
   void on_report(const Report& report, uint64_t now_ms);
   bool begin_quota_lookup(uint64_t member_id, uint64_t now_ms);

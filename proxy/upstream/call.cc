@@ -5,8 +5,10 @@
 #include <functional>
 #include <utility>
 
+#include "common/codec/proto_fields.h"
 #include "etcd/client/methods.h"
 #include "etcd/errors.h"
+#include "etcd/fields.h"
 #include "etcd/go_client.h"
 #include "etcd/history_metadata.h"
 #include "etcd/lasting_methods.h"
@@ -39,6 +41,13 @@ std::atomic<size_t> queued_bytes{0};
 // Callers that repeat or resume a read or a stream by themselves also pass Repeat::kNever.
 bool may_change_data(const etcd::Rpc* rpc, CallKind kind) {
   return kind.repeat == Repeat::kNever && (rpc == nullptr || !rpc->repeatable);
+}
+
+bool has_succeeded(std::string_view txn_response) {
+  for (codec::ProtoFields field(txn_response); field.next();) {
+    if (field.number() == etcd::fields::TxnResponse::kSucceeded) return field.boolean();
+  }
+  return false;
 }
 
 }  // namespace
@@ -255,7 +264,8 @@ void Call::leave_queue(queue::Ending ending) {
   // A call that has ended may outlive its upstream.
   if (!entered()) return;
   upstream_.queue_.end(*this, ending, response_bytes_);
-  if (stored_bytes_ != 0) upstream_.options_.brake->on_ended(std::exchange(stored_bytes_, 0));
+  if (stored_bytes_ != 0)
+    upstream_.options_.brake->on_ended(std::exchange(stored_bytes_, 0), stored_);
 }
 
 void Call::start_attempt(Endpoint& endpoint) {
@@ -385,6 +395,7 @@ void Call::on_message(std::string_view message) {
   if (!kind_.stream || is_keep_alive()) {
     upstream_.refresh_token(options_.metadata, *endpoint_);
   }
+  stored_ = stored_bytes_ != 0 && (path_ != client::kTxn.path || has_succeeded(message));
   answered();
   if (!upstream_.list_.choice().served() &&
       (changes_ || rpc::find(options_.metadata, usage::kForwardedFor))) {

@@ -170,6 +170,7 @@ class Call final : public rpc::ClientCall, private rpc::ClientHandler, private C
   bool for_cache_ = false;  // it loads, feeds or confirms a mirror
   size_t response_bytes_ = 0;
   uint64_t stored_bytes_ = 0;    // that the brake counts as in flight
+  bool stored_ = false;          // the response says so
   bool on_bypass_ = false;       // of the attempt
   uint64_t pause_began_us_ = 0;  // while the client has not asked for more of the response
   uint64_t paused_us_ = 0;

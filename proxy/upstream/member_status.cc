@@ -34,6 +34,7 @@ std::optional<MemberStatus> read_member_status(std::string_view response) {
     if (line.ends_with("alarm:CORRUPT")) status.alarms.corrupt = true;
     if (line == "memberID:" + std::to_string(status.id) + "alarm:CORRUPT") status.corrupt = true;
   }
+  status.database.cut_off = status.leader == 0 || status.corrupt;
   return status;
 }
 

@@ -29,12 +29,12 @@ void History::update(const Meter& meter, uint64_t now_ms, const FindLocalClient&
 
   const TrafficSum hour = sum(meter, now_ms, kHourMs, find);
   const auto& users = hour.tables[1];
-  const bool anonymous = users.size() == users.count(kAnonymousRow);
+  public_names_.store(!private_names_ && users.size() == users.count(kAnonymousRow));
   std::vector<Ranking> rankings = public_rankings();
   for (Ranking& ranking : rankings) {
     gatehousepb::TopRequest request;
     request.set_order(ranking.order);
-    request.set_limit(anonymous && !private_names_ ? kRankedRows : 0);
+    request.set_limit(has_public_names() ? kRankedRows : 0);
     ranking.traffic = hour.top(request);
   }
   const MutexLock rankings_lock(rankings_mutex_);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -30,7 +31,8 @@ class History {
   };
 
   // With `private_names`, public_rankings() never has more than the totals.
-  explicit History(bool private_names = false) : private_names_(private_names) {}
+  explicit History(bool private_names = false)
+      : private_names_(private_names), public_names_(!private_names) {}
 
   // Takes over what the meter has counted since the last call.
   void update(const Meter& meter, uint64_t now_ms, const FindLocalClient& find);
@@ -41,6 +43,8 @@ class History {
   // As of the last update, for anybody to see. If any request of that hour had credentials, then not
   // everybody may read the keys, and only the totals are left.
   std::vector<Ranking> public_rankings() const;
+  // Whether those have names.
+  bool has_public_names() const { return public_names_.load(); }
 
  private:
   struct Period {
@@ -53,6 +57,7 @@ class History {
                  const FindLocalClient& find) const REQUIRES(mutex_);
 
   const bool private_names_;
+  std::atomic<bool> public_names_;
   Mutex mutex_;
   std::array<Period, kPeriods> periods_ GUARDED_BY(mutex_);
   uint64_t next_meter_period_ GUARDED_BY(mutex_) = 0;

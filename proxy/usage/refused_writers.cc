@@ -45,12 +45,12 @@ gatehousepb::RefusedRow row_of(const quota::Refusal& refusal) {
   return row;
 }
 
-std::vector<std::string> quota_problems(const quota::SharedBrake& brake, bool private_names,
+std::vector<std::string> quota_problems(const quota::SharedBrake& brake, bool public_names,
                                         uint64_t now_ms) {
   std::vector<std::string> problems;
   for (const quota::Refusal& refusal : brake.refusals(now_ms)) {
     std::string line(kRefusedWriterLine);
-    const bool hidden = private_names || !refusal.user.empty();
+    const bool hidden = !public_names || !refusal.user.empty();
     line.append(hidden ? std::string(kHiddenWriter) : describe(row_of(refusal)));
     line.append("; ").append(kRefusedWriterRemedy);
     if (!std::ranges::contains(problems, line)) problems.push_back(std::move(line));

@@ -32,7 +32,7 @@ struct RefusedWriters {
 gatehousepb::RefusedRow row_of(const quota::Refusal& refusal);
 
 // Lines for /readyz. Anybody may read them, so they name only anonymous writers.
-std::vector<std::string> quota_problems(const quota::SharedBrake& brake, bool private_names,
+std::vector<std::string> quota_problems(const quota::SharedBrake& brake, bool public_names,
                                         uint64_t now_ms);
 
 }  // namespace gatehouse::usage

@@ -64,6 +64,14 @@ TEST(QuotaDatabases, TheFullestMemberCountsUntilItFallsSilent) {
   EXPECT_FALSE(databases.least_room(16'000));
 }
 
+TEST(QuotaDatabases, AMemberThatIsCutOffDoesNotCount) {
+  Databases databases;
+  databases.on_report({1, 990 * kMiB, 990 * kMiB, kQuota}, 0);
+  databases.on_report({1, 990 * kMiB, 990 * kMiB, kQuota, /*cut_off=*/true}, 1000);
+  databases.on_report({2, 10 * kMiB, 10 * kMiB, kQuota}, 1000);
+  EXPECT_EQ(databases.least_room(1000).value_or(Room()).bytes, 990 * kMiB);
+}
+
 TEST(QuotaDatabases, AQuotaThatLeadsToRefusalsIsSoonLookedUpAgain) {
   Databases databases;
   const auto looks_up = [&databases](int64_t used, uint64_t now_ms) {
@@ -103,7 +111,7 @@ class QuotaBrake : public ::testing::Test {
                         const std::string& connection = "a") {
     key_ = key;
     const Brake::Decision decision = brake_.offer({bytes, key_}, connection, now_ms_);
-    if (!decision.refused) brake_.on_ended(bytes);
+    if (!decision.refused) brake_.on_ended(bytes, /*stored=*/true);
     return decision;
   }
 
@@ -135,12 +143,20 @@ TEST_F(QuotaBrake, WritesCountUntilAReportCanIncludeThem) {
   EXPECT_EQ(passed, 51);
   report(900);
   EXPECT_TRUE(write("/jobs/a", 100).refused);
-  brake_.on_ended(51 * kMiB);
+  brake_.on_ended(51 * kMiB, /*stored=*/true);
   report(930);
   EXPECT_TRUE(write("/jobs/a", 100).refused) << "the rest is not committed yet";
   now_ms_ += 1000;
   report(930);
-  EXPECT_FALSE(write("/jobs/a", 100).refused) << "their comparisons have failed";
+  EXPECT_FALSE(write("/jobs/a", 100).refused) << "a compaction has hidden them";
+}
+
+TEST_F(QuotaBrake, WritesThatStoreNothingDoNotAddUp) {
+  report(900);
+  for (int i = 0; i < 200; ++i) {
+    ASSERT_FALSE(brake_.offer({kMiB, "/jobs/a"}, "a", now_ms_).refused);
+    brake_.on_ended(kMiB, /*stored=*/false);
+  }
 }
 
 TEST_F(QuotaBrake, OnlyValuesThatEndangerTheQuotaAreKeptFromAFragmentedFile) {
