@@ -15,6 +15,7 @@
 #include "etcd/stream_loss.h"
 #include "etcd/watch_frames.h"
 #include "proxy/mirror/history_check.h"
+#include "proxy/upstream/releases.h"
 
 namespace gatehouse::proxy::api {
 
@@ -285,6 +286,7 @@ void MemberWatches::on_progress(int64_t revision, std::string_view response) {
     attachment.live = true;
     watched.next = std::max(watched.next, revision + 1);
   }
+  if (login_timer_.armed()) login_timer_.arm(0);
   owner_.on_member_progress(revision, response, !progress_.own);
 }
 
@@ -484,16 +486,30 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
       (progress_.gatehouse ? etcd::is_token_error(refusal) : etcd::is_auth_error(refusal))) {
     return true;
   }
-  // The token has expired since a watcher was accepted with it, so a new stream cannot loop.
-  if (accepted_connection_ && etcd::is_token_error(refusal) &&
-      etcd::resumes_with_new_token(client_.metadata())) {
-    return true;
-  }
   if (!upstream_.signs(client_.metadata())) return false;
   // On a young stream the token cannot have expired: the key is wrong, and reopening would loop.
   constexpr uint64_t kYoungMs = 60'000;
   const bool young = upstream_.executor().now_ms() < started_ms_ + kYoungMs;
   return young ? etcd::is_old_auth_revision(refusal) : etcd::is_token_error(refusal);
+}
+
+// If the token has expired since a watcher was accepted with it, a new stream cannot loop. The other
+// watchers must first learn the member's revision, or they could resume at a compacted one.
+bool MemberWatches::begin_new_login(const WatchResponseHead& refusal) {
+  const rpc::Metadata& metadata = client_.metadata();
+  const bool has_token = std::ranges::any_of(
+      metadata, [](const auto& each) { return etcd::is_credential(each.first); });
+  if (!accepted_connection_ || !has_token || !etcd::is_token_error(refusal.cancel_reason) ||
+      !etcd::resumes_with_new_token(metadata)) {
+    return false;
+  }
+  if (login_timer_.armed()) return true;
+  const bool current = delivered(refusal.revision);
+  if (upstream::reports_progress(upstream_)) progress_.reliable = true;
+  if (!current && !progress_.reliable) return false;
+  if (!current) request_progress(/*own=*/true);
+  login_timer_.arm(current ? 0 : kClientProgressMs);
+  return true;
 }
 
 void MemberWatches::on_created(const WatchResponseHead& head, std::string_view response) {
@@ -512,6 +528,8 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
     return finish({must_reopen(), {}, rpc::Executed::kMaybe}, response);
   }
+  // The client sends the request again on its next stream.
+  if (head.canceled && creation.purpose == Creation::Purpose::kNew && begin_new_login(head)) return;
   header_ = mirror::header_of(response);
   progress_.member = header_.member_id;
   Attachment& attachment = creation.watched.attachment;

@@ -192,6 +192,8 @@ class MemberWatches final : private rpc::ClientHandler {
   Watched& add(Watched watched);
   void remove(int64_t id);
   bool needs_new_token(const Creation& creation, std::string_view refusal) const;
+  // Whether the stream is about to end, so that the client logs in again and repeats the request.
+  bool begin_new_login(const WatchResponseHead& refusal);
   void follow_history(Watched& watched) const;
   void note_history(std::string_view encoded);
   void on_resumed(const Creation& creation, int64_t requested_id, const WatchResponseHead& head,
@@ -220,6 +222,8 @@ class MemberWatches final : private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> call_;  // while there is something to watch or to ask
   Resumption resumption_;
   RewindCheck rewind_check_{client_, upstream_, [this](int64_t id) { on_rewound(id); }};
+  env::Timer login_timer_{upstream_.executor(),
+                          [this] { finish({must_reopen(), {}, rpc::Executed::kMaybe}); }};
   std::map<int64_t, Watched> watchers_;   // by the client's ID
   std::map<int64_t, Watched*> accepted_;  // on the current stream, by the member's ID
   std::deque<Creation> creations_;        // not answered, in order

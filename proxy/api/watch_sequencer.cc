@@ -6,6 +6,7 @@
 #include "common/base/standing_memory.h"
 #include "etcd/errors.h"
 #include "etcd/gateway/peer.h"
+#include "etcd/go_client.h"
 
 namespace gatehouse::proxy::api {
 namespace {
@@ -163,6 +164,8 @@ std::optional<int64_t> WatchSequencer::new_slot(const WatchCreate& request,
 void WatchSequencer::note_created(Slot& slot, int64_t revision) {
   members_.note_accepted();
   if (slot.request.start <= 0) slot.seen = revision;
+  if (slot.request.start <= 0 && etcd::is_from_go_client(call_.metadata()))
+    slot.created_at = revision;
   if (slot.request.start > revision) drop_requests();
 }
 
@@ -332,6 +335,7 @@ void WatchSequencer::stop() {
 }
 
 void WatchSequencer::on_member_finished(const rpc::CallResult& result) {
+  if (!open_) return;
   if (result.status.message() == must_reopen().message()) send_resume_points();
   finish(result.status, result.trailing);
 }

@@ -129,6 +129,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
     WatchCreate request;
     client_memory::StandingHold memory;
     int64_t seen = 0;                          // the client's resume point is after this revision
+    int64_t created_at = -1;                   // for a Go client's watcher without a start revision
     std::unique_ptr<mirror::Watcher> watcher;  // null if it is forwarded
     mirror::Mirror* mirror = nullptr;
     std::unique_ptr<ProvisionalWatch> provisional;

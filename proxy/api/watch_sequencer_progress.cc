@@ -191,7 +191,9 @@ void WatchSequencer::send_resume_points() {
   for (const auto& [id, slot] : slots_) {
     const int64_t revision =
         slot.watcher ? slot.watcher->group->position(*slot.watcher) : members_.position(id);
-    if (revision <= slot.last_seen() || revision < slot.request.start) continue;
+    // The Go client resumes at the revision of the creation, and would get that revision's event.
+    const bool at_creation = revision == slot.created_at && revision == slot.last_seen();
+    if ((revision <= slot.last_seen() && !at_creation) || revision < slot.request.start) continue;
     send(etcd::encode_control(slot.watcher ? slot.mirror->header() : members_.header(),
                               {.watch_id = id, .revision = revision}));
   }

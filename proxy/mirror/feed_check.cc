@@ -75,7 +75,14 @@ void Feed::check_without_credentials() {
   check_timer_.arm(kCheckMs - executor_.now_ms() % kCheckMs);  // in step with the other feeds
   if (!judge_progress() || !mirror_.progress_answered()) return;
   const std::optional<upstream::MemberStatus> status = upstream_.status_of(mirror_.member_id());
-  if (!status || status->revision > mirror_.store.revision()) watch_call_->request_progress();
+  const int64_t revision = mirror_.store.revision();
+  context_.highest_revision = std::max(context_.highest_revision, revision);
+  // Without a status, one feed asks, and the others follow if it has moved on.
+  const uint64_t period = executor_.now_ms() / kCheckMs;
+  const bool asks_for_all = !status && std::exchange(context_.progress_period, period) != period;
+  if (asks_for_all || revision < (status ? status->revision : context_.highest_revision)) {
+    watch_call_->request_progress();
+  }
 }
 
 void Feed::on_asking(const RevisionCheck& check) {

@@ -21,6 +21,10 @@ struct FeedContext {
   RevisionCheck authenticated_check{upstream};  // for automatic mirrors
   SourceQuery sources{upstream};
   FeedStreams streams{upstream};
+  // For feeds that can neither ask for the cluster's revision nor see it in a member's status: the
+  // highest that one of them has, and the period of kCheckMs in which one last asked for progress.
+  int64_t highest_revision = 0;
+  uint64_t progress_period = 0;
   // Periodic calls count from here: containers of one host share its clock, but not their start.
   uint64_t started_ms = upstream.executor().now_ms();
 };

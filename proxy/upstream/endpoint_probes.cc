@@ -184,6 +184,10 @@ bool withstands_txn_reads(const Upstream& upstream) {
   return Endpoint::all_releases(upstream, etcd::withstands_txn_reads);
 }
 
+bool reports_progress(const Upstream& upstream) {
+  return Endpoint::all_releases(upstream, etcd::has_reliable_progress);
+}
+
 bool withstands_auth_status(const Upstream& upstream) {
   // Gatehouse members report their history even to a caller to whom they refuse their status.
   return upstream.has_history() || Endpoint::all_releases(upstream, etcd::withstands_auth_status);

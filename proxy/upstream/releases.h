@@ -10,5 +10,7 @@ class Upstream;
 
 bool withstands_txn_reads(const Upstream& upstream);
 bool withstands_auth_status(const Upstream& upstream);
+// The same for etcd::has_reliable_progress().
+bool reports_progress(const Upstream& upstream);
 
 }  // namespace gatehouse::upstream

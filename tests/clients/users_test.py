@@ -50,6 +50,22 @@ def revisions_of(watch: Call) -> list[int]:
     return [entry[1] for entry, _ in watch.events]
 
 
+def check_new_logins(site: Site, driver: Driver) -> None:
+    """A new watch with an expired token must neither end an idle one as compacted, nor repeat an earlier event to it."""
+    site.users.put("/early/k", "v")
+    idle = [site.watch(driver, "proxy", "app", "/early/")]
+    time.sleep(TOKEN_TTL_S + 2)
+    idle.append(site.watch(driver, "proxy", "app", "/second/"))
+    revisions = [site.users.put("/elsewhere", "v") for _ in range(3)]
+    site.users.as_root("kv/compaction", revision=revisions[-1], physical=True)
+    time.sleep(TOKEN_TTL_S + 2)
+    site.watch(driver, "proxy", "app", "/third/")
+    for watch, key in zip(idle, ("/early/k", "/second/k"), strict=True):
+        revision = site.users.put(key, "v")
+        watch.continues_until(watch.events.copy, "the idle watcher's event")
+        assert revisions_of(watch) == [revision], f"{key}: {revisions_of(watch)}"
+
+
 def check(site: Site, drivers: list[Driver]) -> None:
     watches = {(driver.language, path, user): site.watch(driver, path, user)
                for driver in drivers for path in site.endpoints for user in ("app", "former")}
@@ -60,9 +76,10 @@ def check(site: Site, drivers: list[Driver]) -> None:
         report = tool(site.proxy.endpoint, "doctor")[1]
         assert "does not share the watches" in report, report
 
-    time.sleep(TOKEN_TTL_S + 2)
     for driver in sharing:
-        site.watch(driver, "proxy", "app", "/other/")
+        check_new_logins(site, driver)
+    if not sharing:
+        time.sleep(TOKEN_TTL_S + 2)
     site.write(list(watches.values()))
     assert not any(each.done.is_set() for each in watches.values()), "a watch did not outlive its token"
 
