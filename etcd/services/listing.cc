@@ -17,6 +17,11 @@ std::string loss_reason(const HostRecord& host) {
                                : "noticed at " + host.lost_at);
 }
 
+// A query is split at its dots and folded to lower case, so no other directory can match.
+bool has_dns_labels(std::string_view directory) {
+  return std::ranges::none_of(directory, [](char c) { return c == '.' || (c >= 'A' && c <= 'Z'); });
+}
+
 void write_names(codec::JsonWriter& json, std::string_view field,
                  const std::set<std::string>& names) {
   if (names.empty()) return;
@@ -102,8 +107,12 @@ void ServiceListing::add(std::string_view key, std::string_view value) {
   if (std::string record = keys_.record_of_marker(key); !record.empty()) {
     marked_.insert(std::move(record));
   } else if (strip(keys_.records())) {
-    if (const auto live = parse_live_record(value)) {
+    if (auto live = parse_live_record(value)) {
       const InstanceId id = InstanceId::of_record(key, live->owner);
+      if (!has_dns_labels(key.substr(0, key.rfind('/') + 1))) {
+        live->state = "failing";
+        live->reason = "DNS cannot serve this record: its directory has a dot or a capital letter";
+      }
       published_[id] = *live;
       if (live->state == "healthy") served_.insert(id.service);
     }

@@ -144,8 +144,9 @@ async function submitDraft(expected) {
 
 function cancelEditing() {
   if (!mayDiscard()) return;
-  const {opener} = draft;
+  const {opener, sent} = draft;
   closeEditor();
+  if (sent) onConflict();  // the store may have another value than the page
   opener.focus();
 }
 
