@@ -19,11 +19,12 @@ inline bool is_from_go_client(const rpc::Metadata& metadata) {
 }
 
 // Whether this client logs in again when its watch stream ends with Unavailable, and resumes the
-// watches without an error. The Go client does so since 3.5. jetcd resumes too, but reports the
-// error, and its user agent is that of any Java program. Node's etcd3 and python-etcd3 keep their
-// old token. See tests/clients/users_test.py.
+// watches exactly. The Go client does so since 3.6; early releases of 3.5, which name themselves like
+// the later ones, can repeat an event. jetcd resumes too, but reports the error, and its user agent is
+// that of any Java program. Node's etcd3 and python-etcd3 keep their old token. See
+// tests/clients/users_test.py.
 inline bool resumes_with_new_token(const rpc::Metadata& metadata) {
-  constexpr int64_t kFirstVersion = 3'005'000;
+  constexpr int64_t kFirstVersion = 3'006'000;
   const auto version = rpc::find(metadata, kClientApiVersionKey);
   return version && version_number(std::string(*version) + ".0") >= kFirstVersion;
 }

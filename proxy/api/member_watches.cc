@@ -23,6 +23,9 @@ namespace {
 
 // How long a member has to answer the client's progress request before the proxy sends its own.
 constexpr uint64_t kClientProgressMs = 5000;
+// How long a refusal waits for the other watchers to become resumable, and how often it looks.
+constexpr uint64_t kRefusalMs = 2000;
+constexpr uint64_t kReviewMs = 20;
 
 // The last revision that `history` has from its ancestor `id`; 0 if that is no ancestor.
 int64_t inherited_revision(const etcd::History& history, uint64_t id) {
@@ -51,7 +54,7 @@ MemberWatches::MemberWatches(Owner& owner, const rpc::ServerCall& client, WatchO
           client, upstream, [this] { open(); },
           [this](const rpc::CallResult& result) {
             // The client may have canceled every watcher meanwhile.
-            watchers_.empty() && creations_.empty() ? close() : finish(result);
+            watchers_.empty() && creations_.empty() ? close_stream() : finish(result);
           }) {}
 
 void MemberWatches::open() {
@@ -109,6 +112,11 @@ void MemberWatches::send_creation(Creation& creation) {
 }
 
 void MemberWatches::close() {
+  refusal_.reset();
+  close_stream();
+}
+
+void MemberWatches::close_stream() {
   resumption_.cancel();
   rewind_check_.clear();
   cancelling_.reset();
@@ -189,7 +197,7 @@ bool MemberWatches::movable(int64_t id) const {
 void MemberWatches::give_up(int64_t id) {
   const int64_t gone = member_id(id);
   remove(id);
-  if (watchers_.empty() && creations_.empty()) return close();
+  if (watchers_.empty() && creations_.empty()) return close_stream();
   call_->send(encode_cancel(gone));
 }
 
@@ -286,7 +294,6 @@ void MemberWatches::on_progress(int64_t revision, std::string_view response) {
     attachment.live = true;
     watched.next = std::max(watched.next, revision + 1);
   }
-  if (login_timer_.armed()) login_timer_.arm(0);
   owner_.on_member_progress(revision, response, !progress_.own);
 }
 
@@ -493,26 +500,41 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
   return young ? etcd::is_old_auth_revision(refusal) : etcd::is_token_error(refusal);
 }
 
-// If the token has expired since a watcher was accepted with it, a new stream cannot loop. The other
-// watchers must first learn the member's revision, or they could resume at a compacted one.
-bool MemberWatches::begin_new_login(const WatchResponseHead& refusal) {
+// If the token has expired since a watcher was accepted with it, a new stream cannot loop.
+bool MemberWatches::could_use_new_login(std::string_view refusal) const {
   const rpc::Metadata& metadata = client_.metadata();
-  const bool has_token = std::ranges::any_of(
-      metadata, [](const auto& each) { return etcd::is_credential(each.first); });
-  if (!accepted_connection_ || !has_token || !etcd::is_token_error(refusal.cancel_reason) ||
-      !etcd::resumes_with_new_token(metadata)) {
-    return false;
-  }
-  if (login_timer_.armed()) return true;
-  const bool current = delivered(refusal.revision);
+  const auto is_credential = [](const auto& entry) { return etcd::is_credential(entry.first); };
+  return accepted_connection_ && etcd::is_token_error(refusal) &&
+         std::ranges::any_of(metadata, is_credential) && etcd::resumes_with_new_token(metadata);
+}
+
+void MemberWatches::hold_refusal(int64_t revision, std::string_view response) {
+  refusal_ = {std::string(response), revision, upstream_.executor().now_ms() + kRefusalMs};
   if (upstream::reports_progress(upstream_)) progress_.reliable = true;
-  if (!current && !progress_.reliable) return false;
-  if (!current) request_progress(/*own=*/true);
-  login_timer_.arm(current ? 0 : kClientProgressMs);
-  return true;
+  if (progress_.reliable && !delivered(revision)) request_progress(/*own=*/true);
+  refusal_timer_.arm(0);
+}
+
+void MemberWatches::review_refusal() {
+  if (!refusal_) return;
+  const int64_t revision = refusal_->revision;
+  if (owner_.can_resume_at(revision) && delivered(revision) && !in_fragments()) {
+    return finish({must_reopen(), {}, rpc::Executed::kMaybe});
+  }
+  if (upstream_.executor().now_ms() >= refusal_->until_ms) return release_refusal();
+  refusal_timer_.arm(kReviewMs);
+}
+
+void MemberWatches::release_refusal() {
+  if (!refusal_) return;
+  output_.send(refusal_->response);
+  refusal_.reset();
+  owner_.on_member_answered(std::nullopt);
 }
 
 void MemberWatches::on_created(const WatchResponseHead& head, std::string_view response) {
+  release_refusal();  // responses keep the order of their requests
+  if (creations_.empty()) return;
   // A server that no longer knew the watcher has skipped the earlier request.
   if (creations_.front().purpose == Creation::Purpose::kNew) answer_cancellation();
   const int64_t requested_id = creations_.front().watched.attachment.member_id;
@@ -528,8 +550,10 @@ void MemberWatches::on_created(const WatchResponseHead& head, std::string_view r
   if (head.canceled && needs_new_token(creation, head.cancel_reason)) {
     return finish({must_reopen(), {}, rpc::Executed::kMaybe}, response);
   }
-  // The client sends the request again on its next stream.
-  if (head.canceled && creation.purpose == Creation::Purpose::kNew && begin_new_login(head)) return;
+  if (head.canceled && creation.purpose == Creation::Purpose::kNew &&
+      could_use_new_login(head.cancel_reason)) {
+    return hold_refusal(head.revision, response);
+  }
   header_ = mirror::header_of(response);
   progress_.member = header_.member_id;
   Attachment& attachment = creation.watched.attachment;
@@ -575,7 +599,7 @@ void MemberWatches::on_finish(const rpc::CallResult& result) {
   if (in_fragments() || !etcd::is_stream_loss(kept.status)) return finish(kept);
   detach();
   if (watchers_.empty() && creations_.empty() && !etcd::errors::kNoLeader.matches(kept.status)) {
-    close();
+    close_stream();
   } else if (watchers_.empty() && kept.executed == rpc::Executed::kNo) {
     // The stream may have crossed a GOAWAY, after which the same member takes a new connection.
     if (std::exchange(retried_, true)) return finish(kept);

@@ -8,6 +8,10 @@
 // etcd, it is canceled if the cluster ID differs. It is also canceled if the cluster turns out to
 // be below a revision that it has seen (rewind_check.h).
 //
+// If a new watcher is refused because the stream's token has expired, the stream ends, so that the
+// client logs in again (etcd/go_client.h). The other watchers must first reach the member's revision,
+// or they could resume at a compacted one. If they do not, the client gets the refusal instead.
+//
 // Creations are pipelined, because a member answers them in order. etcd's gRPC proxy does not, and
 // chooses its own IDs. A server that ignores an ID therefore gets one creation at a time.
 //
@@ -69,6 +73,8 @@ class MemberWatches final : private rpc::ClientHandler {
     // the client's. May call give_up() or close().
     virtual void on_member_progress(int64_t revision, std::string_view response,
                                     bool requested) = 0;
+    // Whether the client could be told now that its other watchers have all events up to `revision`.
+    virtual bool can_resume_at(int64_t revision) = 0;
     // The client's next request may be read, perhaps.
     virtual void on_member_ready() = 0;
     virtual void on_member_finished(const rpc::CallResult& result) = 0;
@@ -164,11 +170,19 @@ class MemberWatches final : private rpc::ClientHandler {
     client_memory::Hold memory;
   };
 
+  // The member's response to a new watcher whose token has expired.
+  struct Refusal {
+    std::string response;
+    int64_t revision;
+    uint64_t until_ms;
+  };
+
   // Above any ID that a server would choose, so that the first response shows whether ours count.
   static constexpr int64_t kFirstMemberId = 1 << 20;
 
   // Opens a stream unless there is one, and repeats on it what the previous one had.
   void open();
+  void close_stream();
   // Forgets the stream, and answers a cancellation that it owed.
   void detach();
   void answer_cancellation();
@@ -192,8 +206,10 @@ class MemberWatches final : private rpc::ClientHandler {
   Watched& add(Watched watched);
   void remove(int64_t id);
   bool needs_new_token(const Creation& creation, std::string_view refusal) const;
-  // Whether the stream is about to end, so that the client logs in again and repeats the request.
-  bool begin_new_login(const WatchResponseHead& refusal);
+  bool could_use_new_login(std::string_view refusal) const;
+  void hold_refusal(int64_t revision, std::string_view response);
+  void review_refusal();
+  void release_refusal();
   void follow_history(Watched& watched) const;
   void note_history(std::string_view encoded);
   void on_resumed(const Creation& creation, int64_t requested_id, const WatchResponseHead& head,
@@ -222,8 +238,8 @@ class MemberWatches final : private rpc::ClientHandler {
   std::unique_ptr<rpc::ClientCall> call_;  // while there is something to watch or to ask
   Resumption resumption_;
   RewindCheck rewind_check_{client_, upstream_, [this](int64_t id) { on_rewound(id); }};
-  env::Timer login_timer_{upstream_.executor(),
-                          [this] { finish({must_reopen(), {}, rpc::Executed::kMaybe}); }};
+  std::optional<Refusal> refusal_;
+  env::Timer refusal_timer_{upstream_.executor(), [this] { review_refusal(); }};
   std::map<int64_t, Watched> watchers_;   // by the client's ID
   std::map<int64_t, Watched*> accepted_;  // on the current stream, by the member's ID
   std::deque<Creation> creations_;        // not answered, in order

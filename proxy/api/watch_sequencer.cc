@@ -335,7 +335,6 @@ void WatchSequencer::stop() {
 }
 
 void WatchSequencer::on_member_finished(const rpc::CallResult& result) {
-  if (!open_) return;
   if (result.status.message() == must_reopen().message()) send_resume_points();
   finish(result.status, result.trailing);
 }

@@ -185,6 +185,7 @@ class WatchSequencer final : private mirror::WatchOwner, private MemberWatches::
   void on_member_cost(const WatchCreate& request, int64_t revision, size_t bytes) override;
   void on_member_sent(int64_t id, int64_t revision) override;
   void on_member_progress(int64_t revision, std::string_view response, bool requested) override;
+  bool can_resume_at(int64_t revision) override;
   void on_member_ready() override { host_.on_ready(); }
   void on_member_finished(const rpc::CallResult& result) override;
 

@@ -185,6 +185,16 @@ void WatchSequencer::on_idle(mirror::Watcher& watcher) {
   send(etcd::encode_control(slot.mirror->header(), {.watch_id = watcher.id, .revision = revision}));
 }
 
+bool WatchSequencer::can_resume_at(int64_t revision) {
+  bool current = can_send();
+  for (const auto& [id, slot] : slots_) {
+    if (!slot.watcher || slot.watcher->group->position(*slot.watcher) >= revision) continue;
+    slot.mirror->want(revision);
+    current = false;
+  }
+  return current;
+}
+
 // Each watcher gets its own notification, because Node's etcd3 does not apply one for the stream.
 // None repeats the revision of an event, because jetcd resumes at that revision and not after it.
 void WatchSequencer::send_resume_points() {

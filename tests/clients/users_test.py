@@ -56,9 +56,9 @@ def check_new_logins(site: Site, driver: Driver) -> None:
     idle = [site.watch(driver, "proxy", "app", "/early/")]
     time.sleep(TOKEN_TTL_S + 2)
     idle.append(site.watch(driver, "proxy", "app", "/second/"))
+    time.sleep(TOKEN_TTL_S + 2)
     revisions = [site.users.put("/elsewhere", "v") for _ in range(3)]
     site.users.as_root("kv/compaction", revision=revisions[-1], physical=True)
-    time.sleep(TOKEN_TTL_S + 2)
     site.watch(driver, "proxy", "app", "/third/")
     for watch, key in zip(idle, ("/early/k", "/second/k"), strict=True):
         revision = site.users.put(key, "v")
