@@ -50,8 +50,7 @@ HistoryUpdates::HistoryUpdates(env::Executor& executor, const Routes& routes)
 
 void HistoryUpdates::update() {
   const auto work = [&routes = routes_, now_ms = executor_.now_ms()] {
-    usage::ProcessSearch search(usage::ProcessSearch::Clock::now() +
-                                std::chrono::milliseconds(200));
+    usage::ProcessSearch search(usage::ProcessSearch::Clock::now() + std::chrono::seconds(2));
     for (const auto& route : routes) {
       const usage::RouteUsage& usage = route->usage;
       usage.history->update(*usage.meter, now_ms, [&](std::string_view connection) {

@@ -56,6 +56,8 @@ Result<templates::Snapshots> read_template_inputs(Options options, const Templat
   if (!logger.ok()) return logger.status();
   loop::EventLoop loop;
   Process process(*logger, max_body_bytes(options));
+  const loop::ListeningSockets no_sockets;
+  process.local_clients = std::make_shared<usage::LocalClients>(no_sockets);
   env::DiskFileSystem files;
   const Result<Routes> routes = load_routes(options, process, files);
   if (!routes.ok()) return routes.status();

@@ -26,8 +26,8 @@ struct ProxyProblems {
   std::string user;                  // why the members refuse the proxy's --user
   std::string dns;                   // why its DNS queries fail
 
-  std::vector<std::string> declarations;  // "declaration rejected: FILE:LINE"
-  std::vector<std::string> services;      // "service not registered: ID: cause"
+  std::vector<std::string> declarations;     // "declaration rejected: FILE:LINE"
+  std::vector<std::string> services;         // "service not registered: ID: cause"
   std::vector<std::string> refused_writers;  // see etcd/usage/quota_lines.h
   std::string unguarded_quota;               // the cause
 
