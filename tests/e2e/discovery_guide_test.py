@@ -80,8 +80,8 @@ class Guide(support.Case):
         cluster.ctl(proxy.endpoint, f"--user={user}", "put", "/skydns/local/cluster/orders/7587869", "10.1.0.6:81")  # as go-zero does
         dig = manual.command(PAGE, heading, "dig").strip().replace("1053", str(self.dns_ports[HOSTS[0]]))
         wait_for(lambda: sorted(self.shell(dig).split()) == ["10.1.0.5", "10.1.0.6"], "both instances in DNS")
-        for _, _, port, target in map(str.split, self.shell(f"{dig} SRV").splitlines()):
-            self.assertEqual(self.shell(dig.replace("orders.cluster.local", f"'{target}'")).strip(), {"80": "10.1.0.5", "81": "10.1.0.6"}[port])
+        self.assertEqual(sorted(line.split()[2:] for line in self.shell(f"{dig} SRV").splitlines()),
+                         [["80", "10-1-0-5-80.orders.cluster.local."], ["81", "7587869.orders.cluster.local."]])
         listed = self.shell(f"gatehousectl --user {user} service list --cluster --proxy {proxy.endpoint}")
         self.assertRegex(listed, r"(?s)orders.*10\.1\.0\.5:80.*orders.*10\.1\.0\.6:81")
 

@@ -85,8 +85,12 @@ std::optional<Name> Found::own_name() const {
   std::vector<std::string_view> parts = parts_of(key);
   if (service.target_strip < parts.size()) parts.resize(parts.size() - service.target_strip);
   Name name;
-  const bool good = std::all_of(parts.begin(), parts.end(),
-                                [&](std::string_view part) { return name.prepend(part); });
+  const bool good = std::ranges::all_of(parts, [&](std::string_view part) {
+    // Frameworks name an instance by its address. Go's resolver rejects a response with such a label.
+    std::string label(part);
+    std::ranges::replace_if(label, [](char c) { return c == '.' || c == ':'; }, '-');
+    return name.prepend(label);
+  });
   return good ? std::optional(std::move(name)) : std::nullopt;
 }
 
