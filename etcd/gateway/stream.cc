@@ -21,10 +21,16 @@ using transcode::Streaming;
 
 bool is_watch(const transcode::Route& route) { return route.grpc_path == client::kWatch.path; }
 
-bool reports_dead_lease(const transcode::Route& route, std::string_view response) {
+// etcd's gateway answers 200 for a dead lease, which "curl -f" takes for a renewal. Its own clients
+// rely on that, so only a URL that is not meant for it gets an error.
+bool is_strict_renewal(const Context& context) {
+  return context.info.route.response == &etcdserverpb::LeaseKeepAliveResponse::default_instance() &&
+         context.query.surplus() == transcode::Surplus::kRefuse;
+}
+
+bool reports_dead_lease(std::string_view response) {
   etcdserverpb::LeaseKeepAliveResponse renewal;
-  return route.response == &etcdserverpb::LeaseKeepAliveResponse::default_instance() &&
-         rpc::parse_message(response, renewal).ok() && renewal.ttl() <= 0;
+  return rpc::parse_message(response, renewal).ok() && renewal.ttl() <= 0;
 }
 
 class Stream final : public http::StreamHandler {
@@ -111,7 +117,8 @@ class Stream final : public http::StreamHandler {
       const Result<std::string> request = context_.request_from("");  // it may be all in the URL
       if (!request.ok()) return fail(request.status());
       // For a server stream, an empty body is an empty message.
-      if (!request->empty() || context_.info.route.streaming == Streaming::kServerStream)
+      if (!request->empty() || is_strict_renewal(context_) ||
+          context_.info.route.streaming == Streaming::kServerStream)
         call_->send(*request);
     }
     // A watch outlives its request: "curl -d" ends its body at once and listens.
@@ -120,9 +127,7 @@ class Stream final : public http::StreamHandler {
 
   void on_part(std::string_view bytes, size_t remaining) {
     const bool whole = !lines_.within_line() && remaining == 0;
-    // etcd's gateway answers 200, which "curl -f" takes for a renewal. Its clients rely on that.
-    if (!head_sent_ && context_.query.surplus() == transcode::Surplus::kRefuse &&
-        reports_dead_lease(context_.info.route, bytes)) {
+    if (!head_sent_ && is_strict_renewal(context_) && reports_dead_lease(bytes)) {
       return fail(etcd::errors::kLeaseNotFound.status());
     }
     if (!lines_.within_line() && !whole && context_.chunked &&

@@ -71,6 +71,21 @@ class Reload(support.Case):
         self.assertEqual(self.loaded("crl"), {1})
         self.assertEqual([self.days_left(kind) for kind in ("certificate", "ca", "crl")], [{30}, {100}, {5}])
 
+    def test_a_proxy_exports_the_expiry_of_what_it_sees(self) -> None:
+        def days_left(ports: list[int], use: str) -> set[int]:
+            expiries = [support.total(support.metrics(port), "gatehouse_tls_expiry_timestamp_seconds", kind="remote", use=use) for port in ports]
+            return {round(min(expiry - time.time(), 1000 * DAY_S) / DAY_S) for expiry in expiries}
+
+        for days in (20, 25):  # a renewal replaces the earlier certificate
+            self.assertEqual(self.admitted(pki.issue(self.root, pki.LOOPBACK, name="team", days=days)), {True})
+            self.assertEqual(days_left([port for _, port, _, use in self.pages if use == "member-dial"], "client"), {days})
+        own, proxies = pki.issue(self.root, pki.LOOPBACK, name="/O=proxy", days=50), []
+        for engine, member in self.members.items():
+            proxies.append(port := cluster.free_port())
+            self.serving(pki.proxy_program(engine), "grpc-proxy", "start", f"--endpoints=https://{member.endpoint}",
+                         f"--listen-addr=127.0.0.1:{port}", f"--cert={own.file}", f"--key={own.key}", f"--cacert={self.root.file}")
+        wait_for(lambda: days_left(proxies, "member-dial") == {30}, "the members' certificate")
+
     def connect(self, client: pki.Certificate) -> list[http.client.HTTPSConnection]:
         connections = [http.client.HTTPSConnection("127.0.0.1", port, context=pki.presenting([client]), timeout=30)
                        for port in self.ports]

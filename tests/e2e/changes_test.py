@@ -103,6 +103,14 @@ class Changes(backup_support.Case):
         self.assertIn("use --since-revision", self.changes(server, "--summary"))
         self.assertNotIn("Warning", self.changes(server, "--since-revision", last))
 
+    def test_a_backup_knows_the_user(self):
+        member = self.member()
+        self.enable_auth(member)
+        written = json.loads(self.ctl(member, "put", "app/a", "v", "--user=app:pw2", "-wjson"))
+        wait_for_backup(member, written["header"]["revision"])
+        self.assertEqual(self.listed(member, f"--from={self.target}")[0]["user"], "app")
+        self.assertIn('by "app"', self.changes(member, f"--from={self.target}"))
+
     def test_undo_of_a_burst_that_a_restored_cluster_never_had(self):
         member, snapshot = self.member(), self.scratch() / "db"
         wait_for_backup(member, put(member, "app/a", "good"))

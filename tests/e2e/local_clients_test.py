@@ -93,8 +93,8 @@ class LocalClients(UsageCase):
         cluster.wait_for(lambda: proxy.check_alive() and cluster.http_get(port, "/livez"), "the proxy")
         self.program("light", proxy.endpoint, "range", 10)
         self.program("heavy", proxy.endpoint, "range", 50)
-        rows = self.clients(proxy)[:2]
-        self.assertEqual([requests for _, requests in rows], [50, 10])
+        rows = self.clients(proxy)[:4]
+        self.assertEqual([requests for _, requests in rows], [25, 25, 5, 5])
         for name, _ in rows:
             self.assertRegex(name, r"^127\.0\.0\.1:\d+ \(user root\)$")
 

@@ -33,7 +33,8 @@ class Basic(RestCase):
     def expect_all(self, status, servers, headers, reads=READS):
         for server in servers:
             for method, path in reads:
-                self.assertNotIn(b"canceled", self.expect(status, server, method, path, None, headers).data)
+                expected = 404 if status == 200 and "keepalive" in path else status  # the lease does not exist
+                self.assertNotIn(b"canceled", self.expect(expected, server, method, path, None, headers).data)
 
     def test_password_changes_apply_at_once(self):
         key = self.scratch() / "key"

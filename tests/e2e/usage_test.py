@@ -82,8 +82,9 @@ class Top(UsageCase):
                     connection.getresponse().read()
                 port = connection.sock.getsockname()[1]
             report = self.report(proxy, "top")
-            for row in (by_name(report["cluster"]["clients"])[f"{source} via 127.0.0.1"], by_name(report["proxy"]["clients"])[source]):
-                self.assertEqual((row["requests"], row["writes"], row["port"]), (8, 5, port))
+            rows = by_name(report["cluster"]["clients"])[f"{source} via 127.0.0.1"], by_name(report["proxy"]["clients"])[source]
+            # The proxy knows that the local connection is closed, and that its port leads nowhere.
+            self.assertEqual([(row["requests"], row["writes"], row.get("port")) for row in rows], [(8, 5, port), (8, 5, None)])
 
     def test_only_root_sees_anything(self):
         for kind in (cluster.OURS, cluster.ETCD_34):
