@@ -26,7 +26,7 @@ void Databases::on_report(const Report& report, uint64_t now_ms) {
     return each.reported_ms + kLookUpAgainMs < now_ms;
   });
   Database& database = database_of(report.member_id);
-  if (database.reported_ms + kValidMs < now_ms) {
+  if (database.report.file_bytes == 0 || database.reported_ms + kValidMs < now_ms) {
     database.unusable_bytes = 0;
   } else if (report.file_bytes > database.report.file_bytes) {
     // Pages that a compaction has freed since the last report may have come after the growth.
