@@ -53,6 +53,7 @@ struct Survey {
     std::string endpoint;
     bool ready = false;
     ProxyProblems problems;
+    // NOLINTNEXTLINE(readability-redundant-member-init): an initializer list may omit it
     MetricsPage metrics = {};
   };
 

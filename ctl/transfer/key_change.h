@@ -16,6 +16,7 @@ struct KeyChange {
   const mvccpb::Event& event;  // with prev_kv if the key existed before the revision
   uint64_t time_ms = 0;        // 0: unknown
   bool recorded_late = false;  // the change may have happened before time_ms
+  // NOLINTNEXTLINE(readability-redundant-member-init): an initializer list may omit it
   std::string_view user = {};  // empty: unknown, or without authentication
 
   int64_t revision() const { return event.kv().mod_revision(); }

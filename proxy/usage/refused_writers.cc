@@ -31,7 +31,8 @@ void RefusedWriters::operator()(std::string_view user, const env::PeerInfo& peer
   if (!quick || quick->pid != 0) return report(quick);
   const auto search_longer = [&all = programs, connection, quick, report] {
     ProcessSearch search(ProcessSearch::Clock::now() + std::chrono::seconds(5));
-    report(all.find(connection, search).or_else([&quick] { return quick; }));
+    const std::optional<LocalClient> found = all.find(connection, search);
+    report(found ? found : quick);
   };
   background.run(executor, search_longer, [] {});
 }
