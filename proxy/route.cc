@@ -97,8 +97,8 @@ const char* cause_of_denial(const Shared& shared) {
                                            : "the proxy's --user cannot sign in";
 }
 
-// Anyone may read these, so they name only configured prefixes, files and services, and anonymous writers, as the metrics
-// do. DNS reports on its own mirror.
+// Anyone may read these, so they name only configured prefixes, files and services, and anonymous
+// writers, as the metrics do. DNS reports on its own mirror.
 std::vector<std::string> other_problems(const Shared& shared, uint64_t now_ms) {
   std::vector<std::string> problems;
   if (shared.name.empty()) problems = shared.process.host_problems();

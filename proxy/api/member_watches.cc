@@ -15,6 +15,7 @@
 #include "etcd/stream_loss.h"
 #include "etcd/watch_frames.h"
 #include "proxy/mirror/history_check.h"
+#include "proxy/mirror/loans.h"
 #include "proxy/upstream/releases.h"
 
 namespace gatehouse::proxy::api {
@@ -503,9 +504,8 @@ bool MemberWatches::needs_new_token(const Creation& creation, std::string_view r
 // If the token has expired since a watcher was accepted with it, a new stream cannot loop.
 bool MemberWatches::could_use_new_login(std::string_view refusal) const {
   const rpc::Metadata& metadata = client_.metadata();
-  const auto is_credential = [](const auto& entry) { return etcd::is_credential(entry.first); };
   return accepted_connection_ && etcd::is_token_error(refusal) &&
-         std::ranges::any_of(metadata, is_credential) && etcd::resumes_with_new_token(metadata);
+         !mirror::credentials_in(metadata).empty() && etcd::resumes_with_new_token(metadata);
 }
 
 void MemberWatches::hold_refusal(int64_t revision, std::string_view response) {
